@@ -21,6 +21,7 @@ from scenarios.drill.report.history import score_and_save
 from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.trainee.actions import DrillAction, Verb, parse_action
+from scenarios.drill.trainee.log_groups import group_lines
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.drill.trainee.observer import RunObserver
 from scenarios.drill.trainee.overview import describe_service
@@ -55,19 +56,19 @@ def batches(states: str) -> tuple[BatchView, ...]:
         "▸": (BatchState.RUNNING, 0, "broken"),
         "?": (BatchState.UNSCORED, 0, "canonical"),
     }
-    began_s = {k: (k - 1) * BATCH_INTERVAL_S for k in range(1, len(states) + 1)}
-    return tuple(
-        BatchView(
-            k, by_glyph[glyph][0], by_glyph[glyph][1], began_s[k], replace(seen(by_glyph[glyph][2]), setup_s=began_s[k])
-        )
-        for k, glyph in enumerate(states, 1)
-    )
+    views = []
+    for number, glyph in enumerate(states, 1):
+        state, violations, side = by_glyph[glyph]
+        observation = replace(seen(side), setup_s=(number - 1) * BATCH_INTERVAL_S)
+        groups = group_lines(number, observation)
+        views.append(BatchView(number, state, violations, observation.setup_s, observation, log_groups=groups))
+    return tuple(views)
 
 
 SETTINGS = tuple(
     ServiceSetting(one.name, one.help, one.broken, one.values, one.is_live) for one in PLAN.ordered_settings(CARD)
 )
-PAGED = Page(44.0, "DuplicateCharges", "duplicate charges: 10", 3)
+PAGED = Page(44.0, "DuplicateCharges", "duplicate charges: 10")
 FIRING = AlertState(PAGED.name, is_firing=True, message=PAGED.message)
 # Two lines that show the root cause, and one that does not.
 LOST_LOCKS = seen("broken").search_entries(3, "lock lost")[:2]
@@ -93,6 +94,7 @@ MITIGATED = replace(
     now_s=86.0,
     diagnosis_index=PLAN.choice_texts.index(PLAN.root_cause),
     pins=PINS,
+    pin_times_s=dict.fromkeys(PINS, 44.3),
     detail_answer="w1",
     update_age_s=35.0,
     summary="w1 paused while holding the lock",
@@ -125,7 +127,7 @@ def finished_log() -> DrillLog:
     results = tuple(
         BatchResult(
             batch.number,
-            batch.number >= PAGED.batch,
+            batch.number >= 3,
             batch.began_s,
             batch.began_s + 5,
             "FAIL" if batch.violations else "PASS",
@@ -203,7 +205,7 @@ class FakeDrill:
             raise UsageError(f"{line}: you have not been paged yet")
         parse_action(line, CARD, PLAN.choices)
         self.commands.append(line)
-        return "pending: waiting for the current request batch to confirm recovery" if line == "resolve" else ""
+        return "pending: waiting for the current requests to confirm recovery" if line == "resolve" else ""
 
     def end_early(self) -> None:
         self.commands.append("end")

@@ -1,6 +1,6 @@
 """The questions that a stakeholder asks during a drill, and the forms of their answers.
 
-The form of an answer identifies its question: "yes", "120" and "batch 3" each fit one topic. So `answer` needs no
+The form of an answer identifies its question: "yes", "120" and "1:20" each fit one topic. So `answer` needs no
 question number, and a script can answer without knowing the order of the questions.
 """
 
@@ -29,14 +29,23 @@ class Topic(StrEnum):
 
 _ANSWER_FORMS = {
     Topic.AFFECTED: "a number",
-    Topic.SINCE: "a time such as 1:20, or `batch N`",
+    Topic.SINCE: "a time such as 1:20",
     Topic.ONGOING: "yes or no",
 }
-_ANSWER = re.compile(
-    r"(?:(?:about|roughly|around|since|at) |~)*"
-    r"(?:(?P<yes>y|yes)|(?P<no>n|no)|batch ?(?P<batch>[0-9]{1,4})|(?P<minutes>[0-9]{1,4}):(?P<rest>[0-5][0-9])"
-    r"|(?P<seconds>[0-9]{1,6}(?:\.[0-9]+)?) ?s|(?P<count>[0-9][0-9,]{0,14}))[.!]?"
-)
+_UNITS = "one two three four five six seven eight nine"
+_TEENS = "ten eleven twelve thirteen fourteen fifteen sixteen seventeen eighteen nineteen"
+_TENS = "twenty thirty forty fifty sixty seventy eighty ninety"
+_NUMBER_WORDS = dict(zip(f"zero {_UNITS} {_TEENS} {_TENS}".split(), (*range(20), *range(20, 100, 10)), strict=True))
+_MULTIPLIERS = {"dozen": 12, "hundred": 100, "thousand": 1_000, "k": 1_000}
+_NUMBER = r"[0-9]{1,15}(?:\.[0-9]+)?"
+_YES_OR_NO = re.compile(r"(?P<yes>y|yes|yeah|yep|yup|still|ongoing)\b|(?:n|no|nope|not any ?more|not now)\b")
+_BATCH = re.compile(r"\bbatch ?([0-9]{1,4})\b")
+_CLOCK = re.compile(r"(?<![0-9:])([0-9]{1,4}):([0-5][0-9])(?![0-9:])")
+_DURATION = re.compile(rf"({_NUMBER}) ?(?:(m|mins?|minutes?)|s|secs?|seconds?)(?![a-z])")
+_DURATION_REST = re.compile(r"(?: and)? ([0-5]?[0-9])\b(?! ?[sm])")  # the 20 of "1 minute 20"
+_COUNT = re.compile(rf"(?<![\w.:-])({_NUMBER})(?:(?:-| to | or )({_NUMBER}))?(?![\w:%]|\.[0-9]| %| percent| ms)")
+_TIME_AGO = re.compile(r"\b(?:ago|for|last|past)\b")
+_TIME_OF_DAY = re.compile(r"\b(?:since|at|from|in|into|after)\b")
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -53,27 +62,57 @@ class Question(msgspec.Struct, frozen=True):
 
 
 class Answer(NamedTuple):
-    """A parsed answer. `value` is a count, seconds, a batch number if `is_batch`, or 1 and 0 for yes and no."""
+    """A parsed answer. `value` is a count, seconds, a batch number if `is_batch`, or 1 and 0 for yes and no.
+
+    Attributes:
+        is_clock_time: Whether the seconds may be a time on the drill's clock.
+        is_age: Whether they may be the time since the incident began. "45 seconds" can mean either.
+    """
 
     topic: Topic
     value: float
     is_batch: bool = False
+    is_clock_time: bool = True
+    is_age: bool = False
 
 
 def parse_answer(text: str) -> Answer:
-    """Parse the argument of the `answer` command. Raise `UsageError` if it fits no topic."""
-    match = _ANSWER.fullmatch(" ".join(text.lower().split()))
-    if match is None:
-        raise UsageError(f"answer: expected yes, no, a number, a time such as 1:20, or `batch N`, not {text!r}")
-    if match["count"]:
-        return Answer(Topic.AFFECTED, int(match["count"].replace(",", "")))
-    if match["batch"]:
-        return Answer(Topic.SINCE, int(match["batch"]), is_batch=True)
-    if match["minutes"]:
-        return Answer(Topic.SINCE, 60 * int(match["minutes"]) + int(match["rest"]))
-    if match["seconds"]:
-        return Answer(Topic.SINCE, float(match["seconds"]))
-    return Answer(Topic.ONGOING, 1 if match["yes"] else 0)
+    """Parse the argument of the `answer` command, which may be a sentence. Raise `UsageError` if it fits no topic."""
+    words = _spell_with_digits(" ".join(text.lower().split()))
+    if match := _YES_OR_NO.match(re.sub(r"^(?:(?:about|roughly|around|since|at) |~)*", "", words)):
+        return Answer(Topic.ONGOING, 1 if match["yes"] else 0)
+    if match := _BATCH.search(words):
+        return Answer(Topic.SINCE, int(match[1]), is_batch=True)
+    is_age = bool(_TIME_AGO.search(words))
+    if match := _CLOCK.search(words):
+        is_age = words.startswith(" ago", match.end()) or words[: match.start()].endswith("for ")
+        return Answer(Topic.SINCE, 60 * int(match[1]) + int(match[2]), is_clock_time=not is_age, is_age=is_age)
+    if durations := [*_DURATION.finditer(words)]:
+        seconds = sum(float(each[1]) * (60 if each[2] else 1) for each in durations)
+        if durations[-1][2] and (rest := _DURATION_REST.match(words, durations[-1].end())):
+            seconds += int(rest[1])
+        return Answer(Topic.SINCE, seconds, is_clock_time=not is_age, is_age=is_age or not _TIME_OF_DAY.search(words))
+    if match := _COUNT.search(words):
+        return Answer(Topic.AFFECTED, (float(match[1]) + float(match[2] or match[1])) / 2)
+    raise UsageError(f"answer: expected yes, no, a number, or a time such as 1:20, not {text!r}")
+
+
+def _spell_with_digits(text: str) -> str:
+    """Rewrite each number as plain digits, such as "forty-five", "a dozen", "1,200", "1.2k" or "half a minute"."""
+    text = text.replace("half a minute", "30 s").replace("a minute and a half", "90 s")
+    text = re.sub(r"\ba couple(?: of)?\b", "2", re.sub(r"^none\b", "0", text))
+    text = re.sub(r"\ba (?=minute|second|dozen|hundred|thousand)", "1 ", text)
+    text = re.sub(r"(?<=[0-9]),(?=[0-9]|[.!]?$)|(?<=[0-9]) (?=[0-9]{3}\b)", "", text)
+    text = re.sub(
+        rf"\b(?:({_TENS.replace(' ', '|')})[ -](?={_UNITS.replace(' ', '|')}))?({'|'.join(_NUMBER_WORDS)})\b",
+        lambda match: str(_NUMBER_WORDS.get(match[1], 0) + _NUMBER_WORDS[match[2]]),
+        text,
+    )
+    return re.sub(
+        rf"({_NUMBER}) ?({'|'.join(_MULTIPLIERS)})\b(?: and ([0-9]{{1,3}})\b)?",
+        lambda match: f"{float(match[1]) * _MULTIPLIERS[match[2]] + int(match[3] or 0):.0f}",
+        text,
+    )
 
 
 def next_question(

@@ -104,9 +104,7 @@ class LabObserver:
         self._log_total = view.log_total
         for name, node in view.nodes.items():
             if node.state is not None:
-                self._longest_gap_us[name] = max(
-                    self._longest_gap_us.get(name, 0), view.now_us - max(node.state.at_us, self._began_us)
-                )
+                self._longest_gap_us[name] = max(self._longest_gap_us.get(name, 0), view.now_us - node.state.at_us)
         if view.now_us - self._sampled_us >= SECOND:
             self._sampled_us = view.now_us
             self._sample_metrics(view)
@@ -172,8 +170,10 @@ class LabObserver:
         if view.ops is not None and self._counts_requests:
             counts[f"{CLIENTS} requests sent"] = view.ops.invoked - self._sent_before
             counts[f"{CLIENTS} requests ok"] = view.ops.ok - self._succeeded_before
+        roles = {state.node: state.role for state in recent_node_states(view)}
+        gaps_s = {name: gap_us / SECOND for name, gap_us in self._longest_gap_us.items()}
         processes = tuple(
-            ObservedProcess(name, node.process != "down", node.pid, 1, self._longest_gap_us.get(name, 0) / SECOND)
+            ObservedProcess(name, node.process != "down", node.pid, 1, gaps_s.get(name, 0.0), roles.get(name, ""))
             for name, node in view.nodes.items()
         )
         files = tuple(sorted({f"trace/{name}" for name in view.nodes} | {line.file for line in self._lines}))

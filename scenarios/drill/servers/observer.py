@@ -6,7 +6,6 @@ import re
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
-from itertools import pairwise
 from pathlib import Path
 from statistics import fmean
 
@@ -53,6 +52,7 @@ class ServerObserver:
         self._on_write_error = on_write_error
         self._log_dir = log_dir
         self._offsets = Counter[str]()
+        self._logged_s: dict[str, float] = {}  # the time of each process's latest line
         self.hidden = ""
         self.begin_batch(0.0)
 
@@ -62,6 +62,7 @@ class ServerObserver:
         self._lines: list[ObservedLine] = []
         self._line_counts = Counter[str]()
         self._event_counts = Counter[str]()
+        self._longest_gaps_s: dict[str, float] = {}
         self._meter = SignalMeter(None)
         self._loads: list[Load] = []
 
@@ -138,12 +139,14 @@ class ServerObserver:
 
     def _add_line(self, process: str, at_s: float, level: Level, text: str, event: str) -> None:
         self._event_counts[f"{process} {event}"] += 1
+        self._longest_gaps_s[process] = self._gap_s(process, at_s)
+        self._logged_s[process] = at_s
         self._line_counts[process] += 1
         number = self._line_counts[process]
         if number > LINES_MAX:
             return
         if number == LINES_MAX:
-            text = f"further lines of this batch are omitted; read them in the shell, in logs/{process}.log"
+            text = f"too many lines, so some are omitted; read them in the shell, in logs/{process}.log"
         text = escape_line(mask_credentials(text)[:LINE_CHARS_MAX])  # PostgreSQL logs a failed statement
         self._lines.append(ObservedLine(round(at_s * NS), f"trace/{process}", text, level == "DEBUG", number, level))
 
@@ -151,10 +154,13 @@ class ServerObserver:
         """Summarize the batch until `at_s`."""
         assert view.lab is not None
         processes = []
+        roles = {node.node: node.role for node in view.traffic.counts.nodes}  # as the shell's `status` shows them
         for server in view.lab.servers:
             node = view.nodes[server.node]
             is_up = node.process != "down"
-            processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, self._gap_s(server.name, at_s)))
+            gap_s = self._gap_s(server.name, at_s)
+            role = roles.get(server.node, "")
+            processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, gap_s, role))
         names = (APPLICATION, *(process.name for process in processes), *self._line_counts)
         began_ns = round(self.began_s * NS)
         return BatchObservation(
@@ -177,5 +183,5 @@ class ServerObserver:
         return (*signals, *(Signal(name, unit, round(fmean(samples), 1), samples) for name, unit, samples in series))
 
     def _gap_s(self, process: str, at_s: float) -> float:
-        logged_s = [line.at_ns / NS for line in self._lines if line.process == process]
-        return max(after - before for before, after in pairwise([self.began_s, *logged_s, at_s]))
+        """Return the longest silence that reaches into this batch."""
+        return max(self._longest_gaps_s.get(process, 0.0), at_s - self._logged_s.setdefault(process, self.began_s))

@@ -29,7 +29,7 @@ USAGES = {
     "metrics": "metrics [TEXT]: compare metrics and event counts with the baseline",
     "ps": "ps: list processes and their longest gaps in logging",
     "log": "log PROCESS [TEXT]: show the log of a process",
-    "find": "find TEXT: search the logs of all batches, for example for an order ID",
+    "find": "find TEXT: search all logs, for example for an order ID",
     "changes": "changes: list changes made by you or by a release",
     "pin": "pin FILE PHRASE, or pin BATCH:FILE:LINE: pin a log line as evidence",
     "unpin": "unpin FILE PHRASE, or unpin BATCH:FILE:LINE: remove a pin",
@@ -39,7 +39,7 @@ USAGES = {
     "detail": "detail TEXT: answer the follow-up question about the diagnosis",
     "severity": "severity 1|2|3: set the severity (1 is the most severe)",
     "update": "update TEXT: post a status update",
-    "answer": "answer TEXT: answer a stakeholder's question with yes, no, a number, a time or `batch N`",
+    "answer": "answer TEXT: answer a stakeholder's question with yes, no, a number or a time",
     "note": "note TEXT: write the summary for the post-mortem",
     "hint": f"hint: show the next hint (costs {HINT_COST} points)",
     "settings": "settings: list the service settings and their values",
@@ -47,7 +47,7 @@ USAGES = {
     "rollback": "rollback RELEASE: roll back a release, such as rel-48213 or latest",
     "restart": "restart PROCESS: restart a process",
     "shell": "shell [COMMAND]: open a shell, or run one command",
-    "resolve": "resolve: close the incident after two clean request batches in a row",
+    "resolve": "resolve: close the incident once the service has recovered",
 }
 
 

@@ -31,7 +31,7 @@ from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation, Change
 
 ALREADY_ACKNOWLEDGED = "already acknowledged"
-RERUN_NOTICE = "one more request batch will run without your mitigations, for comparison"
+RERUN_NOTICE = "the service will run briefly without your mitigations, for comparison"
 _VERBS_REQUIRING_ALERT = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
 
 
@@ -292,12 +292,12 @@ class Console:
         self.has_accepted_resolve = self.would_accept_resolve
         if not self.has_accepted_resolve:
             if self._journal.batches and self._journal.batches[-1].invalid:
-                return "rejected: recovery is unknown, because the last batch was not scored; wait for the next one"
-            return "rejected: the service has not recovered yet; wait for a clean batch"
+                return "rejected: recovery is unknown, because the last period was not scored; try again shortly"
+            return "rejected: the service has not recovered yet; wait until it shows no impact"
         if not self._journal.recovered:
-            return "pending: waiting for a second clean request batch to confirm recovery"
+            return "pending: the service must stay healthy a little longer"
         comparison = f"; {RERUN_NOTICE}" if self._driver.needs_unmitigated_rerun else ""
         if self._journal.is_batch_running:
-            return f"pending: waiting for the current request batch to confirm recovery{comparison}"
+            return f"pending: waiting for the current requests to confirm recovery{comparison}"
         self.resolved_event.set()
         return f"incident resolved{comparison}"

@@ -6,6 +6,7 @@ the record `lock.lost k=7` might appear as `lock lost key=7`. A search matches b
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from functools import cached_property
 from typing import AnyStr, Literal
@@ -13,6 +14,8 @@ from typing import AnyStr, Literal
 import msgspec
 
 Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
+_DIGIT = re.compile(r"\d")  # marks a word that varies between repetitions of a line, such as an ID or a duration
+_JSON_MESSAGE = re.compile(r'"msg":"([^"]*)"')  # etcd logs JSON objects
 
 
 class ObservedLine(msgspec.Struct, frozen=True, dict=True):
@@ -56,6 +59,18 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     def message(self) -> str:
         """The text, followed by the request ID if there is one."""
         return f"{self.text} req={self.request_id}" if self.request_id else self.text
+
+    @property
+    def summary(self) -> str:
+        """The text, or only the message if the text is a JSON object."""
+        return match[1] if (match := _JSON_MESSAGE.search(self.text)) else self.text
+
+    @cached_property
+    def pattern(self) -> str:
+        """The level, the service and the words that repetitions of this line have in common."""
+        # Everything from the value of the first `name=value` field on may vary.
+        words = [word for word in self.summary.partition("=")[0].split() if not _DIGIT.search(word)]
+        return " ".join((self.level, self.service or self.process, *words))
 
     @cached_property
     def search_text(self) -> str:

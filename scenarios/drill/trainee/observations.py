@@ -57,13 +57,12 @@ class AlertState(msgspec.Struct, frozen=True):
     message: str
     current: float | None = None
 
-    def describe(self, *, is_batch_running: bool) -> str:
+    def describe(self) -> str:
         """Return the message together with the current value."""
         current = "" if self.current is None else f"{self.current:.1f}".removesuffix(".0")
         if not self.is_firing:
             return f"now {current}; was: {self.message}" if current else f"was: {self.message}"
-        when = "so far in this batch" if is_batch_running else "at the end of the batch"
-        return f"{self.message} ({current} {when})" if current else self.message
+        return f"{self.message} (latest reading: {current})" if current else self.message
 
 
 class AlertTracker:
@@ -92,7 +91,9 @@ class ObservedProcess(msgspec.Struct, frozen=True):
 
     Attributes:
         starts: How many times it was started.
-        longest_gap_s: The longest time between two of its log lines; None if it writes no log.
+        longest_gap_s: The longest time without a log line, including the part of it before this batch; None if the
+            process writes no log.
+        role: The role that it reports, such as "leader"; "" for none.
     """
 
     name: str
@@ -100,6 +101,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
     pid: int
     starts: int
     longest_gap_s: float | None
+    role: str = ""
 
 
 class Change(msgspec.Struct, frozen=True):

@@ -83,6 +83,7 @@ class RunObserver:
         self._counts = Counter[str]()
         self._process_events: list[dict[str, Any]] = []
         self._times_written: dict[str, list[int]] = {}
+        self._roles: dict[str, str] = {}
         service = spec.drill.service
         components = service.components if service is not None else ()
         self._services = {process: component.name for component in components for process in component.processes}
@@ -132,7 +133,9 @@ class RunObserver:
             )
         )
         self._meter.add(record)
-        if not is_periodic:
+        if is_periodic:
+            self._roles[record.process] = str(record.line.get("role", ""))
+        else:
             self._counts[f"{record.process} {verb}"] += 1
         for name in PIPELINE_COUNTERS:
             if isinstance(count := record_field(record.line, name), int) and record.kind == "ok":
@@ -170,7 +173,8 @@ class RunObserver:
             times = [self._began_ns, *sorted(self._times_written.get(name, ())), until_ns]
             longest_ns = max((after - before for before, after in pairwise(times)), default=0)
             has_log = name in self._times_written and self._began_ns > 0
-            yield ObservedProcess(name, up, pid, starts[name], longest_ns / NS if has_log else None)
+            gap_s = longest_ns / NS if has_log else None
+            yield ObservedProcess(name, up, pid, starts[name], gap_s, self._roles.get(name, ""))
 
 
 def observe_run(run_dir: Path, spec: IncidentSpec) -> BatchObservation:

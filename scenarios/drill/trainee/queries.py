@@ -84,10 +84,9 @@ def format_service(service: ServiceOverview, objective: str) -> list[str]:
     return lines
 
 
-def format_alerts(alerts: Sequence[AlertState], *, is_batch_running: bool) -> list[str]:
+def format_alerts(alerts: Sequence[AlertState]) -> list[str]:
     return [
-        f"  {'FIRING' if alert.is_firing else 'cleared':<7}  "
-        f"{alert.name}: {alert.describe(is_batch_running=is_batch_running)}"
+        f"  {'FIRING' if alert.is_firing else 'cleared':<7}  {alert.name}: {alert.describe()}"
         for alert in alerts
     ] or ["  no alerts"]
 

@@ -105,7 +105,7 @@ class TextPrompt:
     def _query_alerts(self) -> list[str]:
         session = self._session
         alerts = list_alerts(session.alerts, session.alert_states, session.batches)
-        return queries.format_alerts(alerts, is_batch_running=session.live_observation is not None)
+        return queries.format_alerts(alerts)
 
     def _last_completed_batch(self) -> ObservedBatch:
         completed = [batch for batch in observed_batches(self._session) if batch.state != BatchState.RUNNING]

@@ -102,11 +102,6 @@ def baseline_observations(batches: Sequence[ObservedBatch]) -> list[BatchObserva
     return [batch.observation for batch in before if batch.state == BatchState.CLEAN]
 
 
-def latest_measured_index(batches: Sequence[ObservedBatch]) -> int:
-    """Return the index of the newest batch that has signals, or -1. A batch has none until its workload starts."""
-    return max((index for index, batch in enumerate(batches) if batch.observation.signals), default=-1)
-
-
 def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
     """Return a trend for each signal that any batch has."""
     units = {signal.name: signal.unit for batch in batches for signal in batch.observation.signals}
@@ -119,8 +114,7 @@ def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
         for signal, batch in zip(signals, batches, strict=True):
             # Rates and latencies depend on the time scale, which changes when the host becomes busy.
             same_scale = [observation for observation in baseline if observation.scale == batch.observation.scale]
-            comparable = _list_values(name, same_scale) if name in (TRAFFIC, LATENCY) else normal
-            direction = _compare_with_normal_range(signal, comparable)
+            direction = compare_with_baseline(signal, same_scale if name in (TRAFFIC, LATENCY) else baseline)
             # In a running batch, totals are incomplete and traffic comes in bursts. A low value or high traffic is
             # therefore marked only if the previous batch had it too.
             is_provisional = batch.state == BatchState.RUNNING and (direction < 0 or name == TRAFFIC)
@@ -134,8 +128,9 @@ def _list_values(name: str, observations: Sequence[BatchObservation]) -> list[fl
     return [signal.value for signal in signals if signal is not None and signal.value is not None]
 
 
-def _compare_with_normal_range(signal: Signal | None, baseline_values: Sequence[float]) -> int:
-    """Return 1 if a signal is above the normal range for `baseline_values`, -1 if it is below, and otherwise 0."""
+def compare_with_baseline(signal: Signal | None, baseline: Sequence[BatchObservation]) -> int:
+    """Return 1 if a signal is above the normal range of the `baseline`, -1 if it is below, and otherwise 0."""
+    baseline_values = _list_values(signal.name, baseline) if signal is not None else []
     if signal is None or signal.value is None or len(baseline_values) < BASELINE_BATCHES_MIN:
         return 0
     share, constant = _TOLERANCES.get(signal.name, _BUSINESS_TOLERANCE)

@@ -15,15 +15,15 @@ from tui.modes.drill.view import DrillView
 from tui.shell import reducer as r
 from tui.shell.controller import Context
 
-# The toast after an action. "{}" stands for its argument.
+# The toast after an action.
 _CONFIRMATIONS: dict[str, str] = {
     Verb.DIAGNOSE: "diagnosis submitted",
     Verb.DETAIL: "detail saved",
     Verb.UPDATE: "status update posted",
     Verb.ANSWER: "answer sent",
     Verb.SHELL: "started; its output will appear in LOG",
-    Verb.PIN: "pinned {}",
-    Verb.UNPIN: "unpinned {}",
+    Verb.PIN: "pinned as evidence",
+    Verb.UNPIN: "pin removed",
 }
 
 
@@ -74,7 +74,7 @@ class ConsoleContext:
         if verb == Verb.HINT:
             self.dashboard.show_toast(f"hint shown in the ALERTS pane (−{self.view.hint_cost} points)")
         elif verb in _CONFIRMATIONS:
-            self.dashboard.show_toast(_CONFIRMATIONS[verb].format(argument))
+            self.dashboard.show_toast(_CONFIRMATIONS[verb])
         elif effect:
             self.dashboard.show_toast(f"{' '.join(filter(None, (to_display_name(verb), argument)))}: {effect}")
         return True

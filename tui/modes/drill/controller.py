@@ -1,7 +1,5 @@
 """The drill controller: handles keys on the on-call console, in its dialogs and in the debrief.
 
-The console shows one batch's log at a time.
-
 Invariants:
 - Everything that the trainee does to the drill is a command, so keys, the `:` prompt and scripts share one grammar.
 - The screen shows the effect of a command only after the drill has reported it.
@@ -24,6 +22,7 @@ from tui.modes.drill.panes import (
     alerts,
     changes,
     dialog,
+    grouped_log,
     log,
     metrics,
     mitigations,
@@ -32,7 +31,7 @@ from tui.modes.drill.panes import (
     score,
     timeline,
 )
-from tui.modes.drill.panes.rendering import is_log_filtered, selected_item_index
+from tui.modes.drill.panes.rendering import is_log_filtered, is_log_grouped, selected_item_index
 from tui.modes.drill.reducer import anchor_selection, clear_stale_selection, sync_with_drill
 from tui.modes.drill.state import ALERTS_PANE, CHANGES_PANE, METRICS_PANE, PROCESSES_PANE
 from tui.modes.drill.view import DrillView
@@ -71,7 +70,6 @@ _ITEM_FINDERS = {
     "console_dialog": dialog.item_at,
     "log": log.item_at,
     "batch_metrics": metrics.item_at,
-    "processes": processes.item_at,
     "changes": changes.item_at,
 }
 
@@ -125,6 +123,7 @@ class DrillController(Controller):
             "unpin": self._dialogs.unpin_selected,
             "search": self._log.open_search_prompt,
             "pin-line": self._log.toggle_pin,
+            "all-lines": self._log.toggle_grouping,
             "restart-process": self._restart,
             "follow": self._filter_log_by_selection,
             "first-line": lambda: self.move_selection(-ALL_LINES),
@@ -211,7 +210,7 @@ class DrillController(Controller):
             self._dialogs.select_option(state.dialog_index + by)
         elif self._dashboard.focused_pane() in SCROLLING_PANES:
             self._scroll(by)
-        elif self._dashboard.focused_pane() == "log":
+        elif self._dashboard.focused_pane() == "log" and not is_log_grouped(store.ui):
             self._log.move(by)
         elif names := self._selectable_row_names():
             selected = (
@@ -225,15 +224,18 @@ class DrillController(Controller):
         """Select the clicked item, if its pane has the focus."""
         view = self._console.view
         ui = self._store.ui
-        if click.pane not in _ITEM_FINDERS or click.pane != self._dashboard.focused_pane() or ui.prompt is not None:
+        if click.pane != self._dashboard.focused_pane() or ui.prompt is not None:
             return
         for pane in self._dashboard.visible_panes(click.pane):
-            index = _ITEM_FINDERS[click.pane](view, ui, pane.content_width, pane.content_height, click.line - 1)
+            size = pane.content_width, pane.content_height
+            if click.pane == "processes" and (name := processes.name_at(view, ui, *size, click.column, click.line)):
+                self._console.update_state(selected_item=name)
+            index = _ITEM_FINDERS[click.pane](view, ui, *size, click.line - 1) if click.pane in _ITEM_FINDERS else None
             if index is None:
                 continue
             if self._console.state.dialog:
                 self._dialogs.select_option(index)
-            elif click.pane == "log":
+            elif click.pane == "log" and not is_log_grouped(ui):
                 self._log.move(index - log.selected_index(log.matching_entries(view, ui), ui))
             else:
                 self._console.update_state(selected_item=self._selectable_row_names()[index])
@@ -252,7 +254,7 @@ class DrillController(Controller):
         self.move_selection(ALL_LINES)
         newest = self._console.view.batches[-1:]
         if self._dashboard.focused_pane() == "log" and newest and self._console.state.batch == newest[0].number:
-            self._console.update_state(batch=0, selected_line_id="")
+            self._console.update_state(batch=0, shows_lines=True, selected_line_id="")
 
     def _selectable_row_names(self) -> list[str]:
         """Return the names of the selectable rows in the focused pane."""
@@ -262,21 +264,23 @@ class DrillController(Controller):
             case "batch_metrics":
                 return [metric.name for metric in metrics.sorted_event_trends(view)]
             case "processes":
-                return [process.name for process in processes.displayed_processes(view, ui)]
+                return processes.list_names(view, ui)
             case "changes":
                 return changes.change_ids(view)
+            case "log" if is_log_grouped(ui):
+                return [group.pattern for group in grouped_log.list_groups(view)]
         return []
 
     def handle_escape(self) -> bool:
-        """Handle escape: clear the log filter, else return to the newest batch. Return whether the key was used."""
+        """Handle escape: clear the log filter, else return to the present and the grouped log. Return whether it did."""
         if self._store.ui.zoom:
             return False
         if is_log_filtered(self._store.ui) and self._dashboard.focused_pane() != "processes":
             self._store.dispatch(r.FilterChanged(""))
             self._console.update_state(process_filter="", selected_line_id="")
             return True
-        if self._console.state.batch:
-            self._console.update_state(batch=0, selected_line_id="")
+        if self._console.state.batch or self._console.state.shows_lines:
+            self._console.update_state(batch=0, shows_lines=False, selected_line_id="")
             return True
         return False
 
@@ -290,10 +294,11 @@ class DrillController(Controller):
             case "processes" if names:
                 self._log.keep_current_batch()
                 self._log.show_log(process=names[selected_item_index(ui, names)])
+            case "log" if is_log_grouped(ui):
+                self._log.open_group()
             case "log":
                 self._log.filter_by_selected_id()
             case _:
-                self._log.keep_current_batch()
                 self._log.show_log()
 
     def _restart(self) -> None:
@@ -356,4 +361,6 @@ def selected_text(view: DrillView, ui: UiState) -> str:
     if view.debrief is not None:
         return text_of(root_cause.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
     entry = log.selected_entry(view, ui)
+    if is_log_grouped(ui) and (group := grouped_log.selected_group(view, ui)) is not None:
+        entry = group.latest
     return f"{entry.reference} {entry.line.level} {entry.line.message}" if entry is not None else ""

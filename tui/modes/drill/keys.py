@@ -27,6 +27,7 @@ _FOOTER_GROUPS = (
         "service": 3,
         "search": 1,
         "pin-line": 2,
+        "all-lines": 5,
         "list-pins": 5,
         "restart-process": 6,
         "follow": 5,
@@ -136,7 +137,7 @@ ACTIONS = (
         key_label="m",
         group="drill",
         label="Mitigate",
-        description="Change a service setting. Live settings apply immediately; others apply from the next batch.",
+        description="Change a service setting. Live settings apply immediately; others apply within seconds.",
         keywords="apply a mitigation",
     ),
     Action(
@@ -186,7 +187,7 @@ ACTIONS = (
         key_label="/",
         group="drill",
         label="Search",
-        description="Search the logs of all batches for text, such as an order ID, a request ID or a log level.",
+        description="Search all logs for text, such as an order ID, a request ID or a log level.",
         keywords="search the log",
     ),
     Action(
@@ -198,6 +199,16 @@ ACTIONS = (
         label="Pin",
         description="Pin the selected log line as evidence, or unpin it. Pin a few lines that show the incident.",
         keywords="pin evidence",
+    ),
+    Action(
+        name="all-lines",
+        scope="console",
+        keys=("l",),
+        key_label="l",
+        group="drill",
+        label="Lines",
+        description="Switch the log between groups of repeated lines and all lines.",
+        keywords="show all log lines",
     ),
     Action(
         name="list-pins",
@@ -216,7 +227,7 @@ ACTIONS = (
         key_label="r",
         group="drill",
         label="Restart",
-        description="Restart the selected process. Between batches, it starts with the next batch.",
+        description="Restart the selected process. If it is not running, it starts with the next requests.",
         keywords="restart a process",
     ),
     Action(
@@ -227,7 +238,7 @@ ACTIONS = (
         group="drill",
         label="Follow",
         description=(
-            "Show the log lines for the selected metric or process. "
+            "Show the log lines for the selected metric, process or group. "
             "If a log line is selected, search the logs of all processes for its order ID or key."
         ),
         keywords="follow a request across processes",
@@ -238,9 +249,9 @@ ACTIONS = (
         keys=("left",),
         key_label="←→",
         group="drill",
-        label="Batch",
-        description="Show the log and processes of the previous (←) or next (→) batch.",
-        keywords="view an earlier batch",
+        label="Period",
+        description="Show the log and processes of an earlier (←) or later (→) period.",
+        keywords="view earlier log lines",
     ),
     Action(
         name="next-batch",
@@ -248,8 +259,8 @@ ACTIONS = (
         keys=("right",),
         key_label="→",
         group="drill",
-        label="Next batch",
-        description="Show the next batch of requests.",
+        label="Later",
+        description="Show the next period.",
     ),
     Action(
         name="first-line",

@@ -19,14 +19,21 @@ _BATCH_SYMBOLS = [
 ]
 LEGENDS: dict[str, Legend] = {
     CONSOLE_SCREEN: {
-        "Batches": _BATCH_SYMBOLS,
-        "Console": [
-            Symbol("▲ ✓", "bad", "alert firing, alert cleared"),
-            Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
-            Symbol("█", "accent", "metric chart, with batch numbers above it"),
-            Symbol("─", "axis", "baseline (tall charts only)"),
+        "Service": [
+            Symbol("★", "leader", "reports that it is the leader or primary"),
+            Symbol("●", "follower", "running"),
+            Symbol("▲", "warn", "has new warnings or errors, is slow, or was silent for unusually long"),
+            Symbol("✖", "dead", "down, or failing requests"),
+            Symbol("○", "observer", "has finished its work"),
+            Symbol("━▶", "accent", "calls"),
+        ],
+        "Charts and log": [
+            Symbol("↑ ↓", "warn", "metric is above or below its usual range"),
+            Symbol("1", "badge.warn", "change by a colleague, listed in CHANGES"),
+            Symbol("◆", "accent", "your change"),
+            Symbol("▲", "bad", "page, or firing alert"),
+            Symbol("×34", "title", "34 similar lines; the latest is shown"),
             Symbol("★", "accent", "pinned log line"),
-            Symbol("·", "dim", "no events of this type in this batch"),
             Symbol("●", "accent", "current value or submitted diagnosis"),
         ],
     },

@@ -8,13 +8,13 @@ from __future__ import annotations
 from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext
-from tui.modes.drill.panes import log
-from tui.modes.drill.panes.rendering import is_searching_all_batches
+from tui.modes.drill.panes import grouped_log, log
+from tui.modes.drill.panes.rendering import is_log_grouped, is_searching_all_batches
 from tui.modes.drill.state import LOG_PANE
 from tui.shell import reducer as r
 from tui.state import Prompt, hints
 
-SEARCH_HINT = "Search all batches, for example for an order ID or for WARN. Press enter to apply or esc to cancel."
+SEARCH_HINT = "Search all logs, for example for an order ID or for WARN. Press enter to apply or esc to cancel."
 
 
 class LogControls:
@@ -86,6 +86,17 @@ class LogControls:
         if batch is not None and not batch.observation.lines:
             self._dashboard.run_in_background(self._drill.load_batch(number), "read")
 
+    def toggle_grouping(self) -> None:
+        """Show all lines instead of the groups, or the groups instead of any list of lines."""
+        shows_lines = is_log_grouped(self._store.ui)
+        self.show_log()
+        self._console.update_state(shows_lines=shows_lines, batch=0)
+
+    def open_group(self) -> None:
+        """List the lines of the selected group."""
+        if (group := grouped_log.selected_group(self._console.view, self._store.ui)) is not None:
+            self.show_log(group.search_phrase, all_batches=True)
+
     def filter_by_event(self, name: str) -> None:
         """Show an event's log lines. If the displayed batch has none, switch to the newest batch that has."""
         view = self._console.view
@@ -111,16 +122,19 @@ class LogControls:
         self._store.dispatch(r.PromptOpened(Prompt("/", "/", text, hints(SEARCH_HINT))))
 
     def toggle_pin(self) -> None:
-        """Pin or unpin the selected log line. If the log is not focused, only focus it."""
+        """Pin or unpin the selected log line. If no single line can be selected yet, lead the trainee to one."""
         view = self._console.view
         entry = log.selected_entry(view, self._store.ui)
         if self._store.ui.pane != LOG_PANE:
             self._console.focus(LOG_PANE)
             self._dashboard.show_toast("select a log line with ↑ ↓, then press e to pin it")
+        elif is_log_grouped(self._store.ui):
+            self.open_group()
+            self._dashboard.show_toast("select one of these lines with ↑ ↓, then press e to pin it")
         elif entry is None:
             self._dashboard.show_toast("no log line selected", bad=True)
         elif view.is_superseded(entry) and entry.reference not in view.pins:
-            self._dashboard.show_toast(f"batch {entry.batch} was rerun; select one of its new log lines", bad=True)
+            self._dashboard.show_toast("that period was not scored; select a newer log line", bad=True)
         elif self._is_following_running_batch():  # the line may have arrived after the trainee last read the screen
             self.move(0)
             self._dashboard.show_toast("stopped following the log; check the selected line, then press e to pin it")

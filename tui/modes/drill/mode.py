@@ -31,7 +31,6 @@ class DrillMode(Mode["DrillController"]):
     }
     panes = {
         "alerts": "tui.modes.drill.panes.alerts",
-        "batches": "tui.modes.drill.panes.batches",
         "changes": "tui.modes.drill.panes.changes",
         "console_narrator": "tui.modes.drill.panes.console_narrator",
         "debrief_narrator": "tui.modes.drill.panes.debrief_narrator",
@@ -40,12 +39,12 @@ class DrillMode(Mode["DrillController"]):
         "batch_metrics": "tui.modes.drill.panes.metrics",
         "mitigations": "tui.modes.drill.panes.mitigations",
         "pins": "tui.modes.drill.panes.pins",
-        "service": "tui.modes.drill.panes.service",
         "processes": "tui.modes.drill.panes.processes",
         "root_cause": "tui.modes.drill.panes.root_cause",
         "score": "tui.modes.drill.panes.score",
         "debrief_timeline": "tui.modes.drill.panes.timeline",
         "drill_status": "tui.modes.drill.panes.status",
+        "drill_summary": "tui.modes.drill.panes.summary",
         "drill_title": "tui.modes.drill.panes.title",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")

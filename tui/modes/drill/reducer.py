@@ -42,6 +42,7 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         "search": not known,
         "pin-line": not known,
         "follow": not known,
+        "all-lines": not known,
         "restart-process": not known or is_ending,
         "roll-back": not drill.release_ids or is_ending,
         "answer": not drill.open_questions or is_ending,
@@ -53,7 +54,6 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         state,
         disabled_actions=tuple(name for name, disabled in is_disabled.items() if disabled),
         batch=state.batch if state.batch in known else 0,
-        has_seen_metrics=state.has_seen_metrics or (bool(drill.pages) and is_focused(ui, "batch_metrics")),
     )
     return ui.with_mode_state(state)
 

@@ -49,9 +49,11 @@ from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.servers.definition import ServerDrill, build_spec
 from scenarios.drill.servers.progress import load_next_drill
-from scenarios.drill.trainee.actions import Verb, parse_action
+from scenarios.drill.trainee.actions import LineId, Verb, parse_action
 from scenarios.drill.trainee.completion import complete_line, explain_line
 from scenarios.drill.trainee.log_archive import archive_logs
+from scenarios.drill.trainee.log_groups import LogGroup, group_lines
+from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.overview import describe_service
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState
@@ -138,9 +140,10 @@ class DrillRun:
         self._task: asyncio.Task[None] | None = None  # the task that runs the drill
         self._plan = self._new_plan()
         self._session = self._new_session()
-        self._began_s = time.monotonic()
         self._archive = archive_logs(self._session)
         self.archive_lock = asyncio.Lock()
+        self._log_groups: dict[float, tuple[LogGroup, ...]] = {}  # of the completed batches, by their start
+        self._pin_times_s: dict[str, float] = {}
         self._failure = ""
         self._checkpoint_file: Path | None = None  # checkpoint of the unfinished drill
         self._ended = asyncio.Event()
@@ -206,13 +209,12 @@ class DrillRun:
         self._ended.clear()
         self._session = self._new_session()
         self._archive = archive_logs(self._session)
-        self._began_s = time.monotonic()
+        self._log_groups, self._pin_times_s = {}, {}
         self.view = NO_DRILL
         options = self._options
         try:
             if options.checkpoint is not None:
                 await asyncio.to_thread(self._session.restore, options.checkpoint)
-                self._began_s -= options.checkpoint.log.duration_s
                 self._session.team = options.team or self._session.team
             with checkpointing(
                 options.history_dir,
@@ -327,7 +329,6 @@ class DrillRun:
     def _current_view(self) -> DrillView:
         session = self._session
         spec = self._options.spec
-        now_s = time.monotonic() - self._began_s
         interval_s = session.batch_interval_s
         last_arguments = {record.action.verb: record.action.argument for record in session.actions}
         log = session.log()
@@ -341,21 +342,19 @@ class DrillRun:
             objective=spec.report.goal,
             level=self._plan.level,
             has_shell=session.servers is not None,
+            has_steady_traffic=session.servers is not None or spec.slug == LAB,
             has_operator=session.has_operator,
             final_step=session.servers.final_step if session.servers is not None else "",
             batch_interval_s=interval_s,
             scale=session.scale,
             batches_max=len(self._plan.batches),
-            now_s=now_s,
+            now_s=session.now_s,
             next_batch_in_s=max(0.0, session.batch_began_monotonic_s + interval_s - time.monotonic()),
             page_wait_s=session.page_wait_s,
             batches=batches,
             impact_unit=meter.plural,
             service=describe_service(spec.drill.service, (batch.observation for batch in batches)),
-            pages=tuple(
-                Page(alert.at_s, alert.name, alert.message, self._batch_number_at(alert.at_s))
-                for alert in session.alerts
-            ),
+            pages=tuple(Page(alert.at_s, alert.name, alert.message) for alert in session.alerts),
             alerts=list_alerts(session.alerts, session.alert_states, session.batches),
             has_hints=hints_used < len(spec.drill.hints),
             hints=self._list_hints(),
@@ -376,6 +375,7 @@ class DrillRun:
             detail_question=session.detail_question,
             detail_answer=session.detail_answer,
             pins=session.pins,
+            pin_times_s=self._find_pin_times(),
             severity=session.severity,
             last_update=last_arguments.get(Verb.UPDATE, ""),
             update_age_s=log.elapsed_s(updated_s, session.now_s),
@@ -399,39 +399,37 @@ class DrillRun:
 
     def _list_hints(self) -> tuple[Hint, ...]:
         """Return the instructor's hints and the requested ones, oldest first."""
-        hints = [
-            (remark.at_s, Hint(remark.text, remark.actor or "instructor"))
-            for remark in self._session.remarks
-            if remark.kind == "hint"
-        ]
-        hints += [
-            (action.at_s, Hint(action.action.argument))
-            for action in self._session.actions
-            if action.action.verb == Verb.HINT
-        ]
-        return tuple(hint for _, hint in sorted(hints, key=lambda entry: entry[0]))
+        session = self._session
+        hints = [Hint(each.text, each.actor or "instructor", each.at_s) for each in session.remarks if each.kind == "hint"]
+        hints += [Hint(each.action.argument, "", each.at_s) for each in session.actions if each.action.verb == Verb.HINT]
+        return tuple(sorted(hints, key=lambda hint: hint.at_s))
 
     def _build_batch_views(self, meter: ImpactMeter) -> tuple[BatchView, ...]:
         session = self._session
-        batches = [
-            replace(build_batch_view(result), observation=observation, impact=meter.count([result]))
-            for result, observation in zip(session.batches, session.observations, strict=True)
-        ]
-        if (observation := session.live_observation) is not None and session.current_batch is not None:
-            batches.append(
-                BatchView(
-                    session.current_batch.number,
-                    BatchState.RUNNING,
-                    began_s=session.batch_began_monotonic_s - self._began_s,
-                    observation=observation,
-                )
-            )
+        batches = []
+        for result, observation in zip(session.batches, session.observations, strict=True):
+            if (groups := self._log_groups.get(result.began_s)) is None:
+                whole = observation if observation.lines else self._archive.read(result)
+                groups = self._log_groups[result.began_s] = group_lines(result.number, whole)
+            impact = meter.count([result])
+            batches.append(replace(build_batch_view(result), observation=observation, impact=impact, log_groups=groups))
+        if (live := session.live_observation) is not None and session.current_batch is not None:
+            number = session.current_batch.number
+            groups = group_lines(number, live)
+            batches.append(BatchView(number, BatchState.RUNNING, 0, live.setup_s, live, log_groups=groups))
         return tuple(batches)
 
-    def _batch_number_at(self, at_s: float) -> int:
-        """Return the number of the batch that was running at `at_s`."""
-        completed = next((batch.number for batch in self._session.batches if batch.began_s <= at_s <= batch.ended_s), 0)
-        return completed or (self._session.current_batch.number if self._session.current_batch is not None else 0)
+    def _find_pin_times(self) -> dict[str, float]:
+        """Return when each pinned line was logged. A line is looked up only once."""
+        session = self._session
+        for line_id in filter(None, map(LineId.parse, session.pins.keys() - self._pin_times_s.keys())):
+            result = next((result for result in reversed(session.batches) if result.number == line_id.batch), None)
+            is_latest = session.current_batch is not None and session.current_batch.number == line_id.batch
+            live = session.live_observation if is_latest else None
+            observation = live or (self._archive.read(result) if result else BatchObservation())
+            lines = (line for line in observation.lines if (line.file, line.number) == (line_id.file, line_id.number))
+            self._pin_times_s[str(line_id)] = next(map(observation.at_s, lines), observation.setup_s)
+        return dict(self._pin_times_s)
 
 
 def save_post_mortem(drill: SavedDrill, spec: IncidentSpec) -> str:

@@ -11,7 +11,7 @@ CONSOLE_SCREEN = "console"  # the on-call console, as `UiState.screen` names it
 NO_SELECTION = -1
 
 # The panes of the console, in tab order.
-CONSOLE_PANES = ("alerts", "batch_metrics", "log", "changes", "processes")
+CONSOLE_PANES = ("alerts", "processes", "batch_metrics", "changes", "log")
 ALERTS_PANE = 1 + CONSOLE_PANES.index("alerts")
 METRICS_PANE = 1 + CONSOLE_PANES.index("batch_metrics")
 LOG_PANE = 1 + CONSOLE_PANES.index("log")
@@ -34,11 +34,12 @@ class DrillState(ModeState, frozen=True):
         selected_line_copy: A copy of that line. It keeps the line on screen after newer search results have pushed it
             out of the list, or after its batch has run again.
         searches_all_batches: Whether the text filter applies to the whole drill instead of the displayed batch.
-        selected_item: The key of the selected row in the METRICS, PROCESSES or CHANGES pane.
+        selected_item: The key of the selected row in METRICS, CHANGES or the grouped log, or the name of the
+            selected process.
         batch: The number of the displayed batch; 0 for the newest.
+        shows_lines: Whether the log lists single lines even without a filter, instead of groups of repeated lines.
         process_filter: The process by which the log is filtered.
         previous_pane: The 1-based number of the pane that was focused before the dialog opened.
-        has_seen_metrics: Whether the METRICS pane has had the focus since the first alert.
         disabled_actions: The names of the key actions that currently have no effect.
     """
 
@@ -50,7 +51,7 @@ class DrillState(ModeState, frozen=True):
     searches_all_batches: bool = False
     selected_item: str = ""
     batch: int = 0
+    shows_lines: bool = False
     process_filter: str = ""
     previous_pane: int = 1
-    has_seen_metrics: bool = False
     disabled_actions: tuple[str, ...] = ()

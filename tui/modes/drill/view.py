@@ -5,9 +5,12 @@ Invariant: until `DrillView.debrief` is set, the view does not reveal the incide
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 import msgspec
 
 from scenarios.drill.engine.questions import Question
+from scenarios.drill.trainee.log_groups import LogGroup
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.drill.trainee.search import SearchResult
@@ -16,6 +19,9 @@ from scenarios.spec.drill import ServiceOverview
 from tui.modes.drill.debrief_view import Debrief
 from tui.state import ModeView
 
+PINS_MIN = 2  # the recommended number of pins (log lines attached as evidence)
+PINS_MAX = 5
+RECENT_S = 10.0  # with steady traffic, a log line is a present symptom for this long
 UPDATE_DUE_SHARE = 2 / 3  # the trainee's status update is due after this share of `DrillView.update_interval_s`
 
 
@@ -28,6 +34,7 @@ class BatchView(msgspec.Struct, frozen=True):
         served: Fraction of the expected requests that were served.
         impact: The customer impact, counted in `DrillView.impact_unit`. If it is None, `violations` is shown instead.
         is_overloaded: Whether the batch is not scored because the host was overloaded.
+        log_groups: The repeated lines of its log. Every batch keeps them.
     """
 
     number: int
@@ -38,15 +45,19 @@ class BatchView(msgspec.Struct, frozen=True):
     served: float = 1.0
     impact: int | None = None
     is_overloaded: bool = False
+    log_groups: tuple[LogGroup, ...] = ()
+
+    @property
+    def impact_count(self) -> int:
+        return self.violations if self.impact is None else self.impact
 
 
 class Page(msgspec.Struct, frozen=True):
-    """An alert that paged the trainee during batch number `batch`. `at_s` is relative to the start of the drill."""
+    """An alert that paged the trainee. `at_s` is relative to the start of the drill."""
 
     at_s: float
     name: str
     message: str
-    batch: int
 
 
 class Hint(msgspec.Struct, frozen=True):
@@ -54,6 +65,7 @@ class Hint(msgspec.Struct, frozen=True):
 
     text: str
     author: str = ""
+    at_s: float = 0.0
 
 
 class ServiceSetting(msgspec.Struct, frozen=True):
@@ -73,6 +85,7 @@ class DrillView(ModeView, frozen=True):
     service: ServiceOverview = ServiceOverview(name="Service")
     level: int = 2  # the difficulty, from 1 (easiest) to 3
     has_shell: bool = False  # a server drill has one, in place of settings
+    has_steady_traffic: bool = False  # false if the service is idle between batches, as in an incident drill
     has_operator: bool = False  # in a team drill, only the operator can use that shell
     final_step: str = ""  # the running step of a server drill's final checks
     now_s: float = 0.0
@@ -105,6 +118,7 @@ class DrillView(ModeView, frozen=True):
     # The log lines and files that the trainee marked as evidence. A line's id, such as `4:ledger/payd:12` (batch, file
     # and line), maps to the line's text. A whole file maps to "".
     pins: dict[str, str] = {}
+    pin_times_s: dict[str, float] = {}  # when each pinned line was logged
     summary: str = ""  # written by the trainee for the post-mortem
 
     severity: int | None = None
@@ -142,6 +156,33 @@ class DrillView(ModeView, frozen=True):
     def observed_batches(self) -> list[ObservedBatch]:
         """The batches, in the form from which trends are computed."""
         return [ObservedBatch(batch.number, batch.state, batch.observation) for batch in self.batches]
+
+    @property
+    def baseline_batches(self) -> list[BatchView]:
+        """The clean batches before the first impacted one."""
+        before = takewhile(lambda batch: batch.state != BatchState.IMPACTED, self.batches)
+        return [batch for batch in before if batch.state == BatchState.CLEAN]
+
+    @property
+    def routine_patterns(self) -> set[str]:
+        """The patterns of the log lines that the service also writes when it is healthy."""
+        return {group.pattern for batch in self.baseline_batches or self.batches[:1] for group in batch.log_groups}
+
+    @property
+    def recent_from_s(self) -> float:
+        """The time from which log lines describe the present state of the service."""
+        if self.has_steady_traffic:
+            return self.now_s - RECENT_S
+        return next((batch.began_s for batch in reversed(self.completed_batches)), 0.0)
+
+    @property
+    def is_reply_due(self) -> bool:
+        """Whether the next step for this console's user is to answer a stakeholder."""
+        return bool(self.open_questions) and self.severity is not None and not self.commander
+
+    @property
+    def is_alert_firing(self) -> bool:
+        return any(alert.is_firing for alert in self.alerts)
 
     @property
     def is_batch_running(self) -> bool:

@@ -11,9 +11,12 @@ from __future__ import annotations
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from cluster.text.durations import format_minutes
+from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import describe_batch
 from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, is_repeat_alert
 from scenarios.drill.report.debrief.diagnosis import format_accepted_details
+from scenarios.drill.trainee.actions import LineId, Verb
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView
@@ -27,9 +30,7 @@ def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
     the instructor's notes and injected faults, and the result of each workload batch.
     """
     events = [_describe_alert(alert, log) for alert in log.alerts]
-    events += [
-        Activity(record.at_s, record.actor or "", replace(record, actor=UNSET).description) for record in log.actions
-    ]
+    events += [Activity(record.at_s, record.actor or "", _describe_action(record)) for record in log.actions]
     events += [
         Activity(remark.at_s, remark.actor or "instructor", f"{remark.kind}: {remark.text}", "accent")
         for remark in log.remarks
@@ -38,10 +39,16 @@ def list_activity(log: DrillLog, *, is_for_instructor: bool) -> list[Activity]:
     events += [Activity(pause.began_s, pause.actor or "instructor", "paused the drill", "warn") for pause in log.pauses]
     if is_for_instructor:
         events += [
-            Activity(batch.ended_s, "", f"batch {batch.number}: {describe_batch(batch)}", "dim")
+            Activity(batch.ended_s, "", f"since {format_minutes(batch.began_s)}: {describe_batch(batch)}", "dim")
             for batch in log.batches
         ]
     return events
+
+
+def _describe_action(record: ActionRecord) -> str:
+    if record.action.verb in (Verb.PIN, Verb.UNPIN) and (line_id := LineId.parse(record.action.argument)):
+        return f"{record.action.verb} a line of {line_id.file.partition('/')[2]}: {record.result}".removesuffix(": ")
+    return replace(record, actor=UNSET).description
 
 
 def _describe_alert(alert: AlertFired, log: DrillLog) -> Activity:
@@ -53,10 +60,11 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
     """Return the facts about the incident, and how the team's answers so far compare with them."""
     is_correct = view.diagnosis == log.plan.root_cause
     verdict = "correct" if is_correct else f"incorrect: {view.diagnosis}" if view.diagnosis else "none yet"
-    first_affected = next((f"batch {batch.number}" for batch in log.plan.batches if batch.affected), "")
+    onset_s = next((batch.began_s for batch in log.batches if batch.affected), None)
+    onset_s = log.plan.baseline_batches * view.batch_interval_s if onset_s is None else onset_s
     declared = f"SEV{view.severity}" if view.severity else "none"
     details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
-    accepted = format_accepted_details(details) if details else "not known until the first affected batch"
+    accepted = format_accepted_details(details) if details else "not known until the incident has begun"
     smallest_fix: tuple[str, ...] = min(log.rubric.fixes, key=len, default=())
     facts = (
         Fact("Incident", f"{spec.slug}: {spec.scenario.title}"),
@@ -64,7 +72,7 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
         Fact("Team diagnosis", verdict, "good" if is_correct else "warn"),
         Fact("Fix", ", ".join(smallest_fix) if log.servers is None else "; ".join(log.servers.repair)),
         Fact("Key signal", " ".join(spec.drill.key_evidence.split())),
-        Fact("Starts in", first_affected),
+        Fact("Starts at", f"about {format_minutes(onset_s)}"),
         Fact("Severity", f"SEV{spec.drill.severity} (team: {declared})"),
         Fact("Detail question", view.detail_question),
         Fact("Detail answer", f"{accepted} (team: {view.detail_answer or 'none'})" if view.detail_question else ""),

@@ -27,6 +27,7 @@ from scenarios.drill.engine.host_access import OPERATOR_ONLY
 from scenarios.drill.engine.team import Member, Role
 from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.shell import reducer as r
+from tui.modes.drill.layout import PaneBox
 from tui.shell.controller import Click, Context
 from tui.shell.footer import action_at
 from tui.shell.keyboard import Keyboard
@@ -36,7 +37,7 @@ from tui.shell.store import Store
 from tui.state import Row, UiState
 from tui.web.drill.controller import TeamController, TeamMode
 from tui.web.drill.handle import MemberHandle
-from tui.web.drill.layout import PaneBox, find_focused_pane, list_focusable_panes
+from tui.web.drill.layout import find_focused_pane, list_focusable_panes
 from tui.web.drill.permissions import ALLOWED_ACTIONS, OPERATOR_ACTIONS
 from tui.web.drill.screen import TOP_ROWS, Screen
 from tui.web.drill.shared import SharedDrill

@@ -103,7 +103,7 @@ ACTIONS = (
         key_label="space",
         group="instructor",
         label="Pause",
-        description="Pause or resume the drill and its scoring clock. A batch that is already running still completes.",
+        description="Pause or resume the drill and its scoring clock. Requests that are under way still complete.",
     ),
     Action(
         name="add-note",

@@ -27,7 +27,7 @@ ROLE_NAMES = {
     Role.OBSERVER: "observer",
 }
 _INTRODUCTION = (
-    "This is an on-call drill. A small service processes requests in batches. After a few healthy batches, an "
+    "This is an on-call drill. A small service handles requests. After a healthy minute or two, an "
     "incident begins. The responders are paged, find the root cause in the metrics and logs, and mitigate it."
 )
 _SERVER_INTRODUCTION = (
@@ -121,7 +121,7 @@ def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
         return "Scroll with ↑ ↓. Press esc to go back.", "text"
     if overlay == "overview" and drill.is_paused:
         return (
-            "The drill is paused: no new batch starts and the scoring clock is stopped. Press space to resume.",
+            "The drill is paused: no new requests start and the scoring clock is stopped. Press space to resume.",
             "warn",
         )
     if overlay == "overview":

@@ -33,6 +33,7 @@ _READING: Final = frozenset(
         "follow",
         "previous-batch",
         "next-batch",
+        "all-lines",
         "list-pins",
         "submit-dialog",
         "close-dialog",

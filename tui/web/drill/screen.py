@@ -13,9 +13,9 @@ from itertools import chain
 
 from msgspec.structs import replace
 
+from tui.modes.drill.layout import DIALOG_PANE, Band, PaneBox
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
-from tui.modes.drill.panes.rendering import selected_older_batch
-from tui.modes.drill.screens import DIALOG_PANE, PANE_TITLES, DebriefScreen
+from tui.modes.drill.screens import DebriefScreen
 from tui.modes.drill.state import DrillState
 from tui.shell import help_layout
 from tui.shell.footer import key_rows, preview_height, prompt_rows
@@ -24,12 +24,12 @@ from tui.shell.mode_set import ModeSet
 from tui.shell.painter import Painter
 from tui.state import Row, UiState
 from tui.web.drill import panes
-from tui.web.drill.layout import NARROW_WIDTH, Band, PaneBox, arrange, find_focused_pane, is_small, list_focusable_panes
+from tui.web.drill.layout import NARROW_WIDTH, arrange, find_focused_pane, is_small, list_focusable_panes
 from tui.web.drill.view import TeamState, TeamView
 from tui.widgets.borders import border_row, fill_to_width, make_row_printable
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
-TOP_ROWS = 3  # the title bar, the team bar and the results of the workload runs
+TOP_ROWS = 3  # the title bar, the team bar and the summary
 MESSAGE_ROWS = 3  # normally the suggested next step and the status line; an open prompt replaces both
 MESSAGE_ROWS_NARROW = 5  # the same texts need more rows
 _TEAM_PANES = {
@@ -44,10 +44,7 @@ _OVERLAY_RENDERERS = {
     "overview": panes.render_ground_truth,
 }
 _TITLES = {
-    **PANE_TITLES,
     **{pane.name: pane.title for pane in DebriefScreen.PANES},
-    "pins": DIALOG_TITLES["pins"],
-    "service": DIALOG_TITLES["service"],
     "guide": "WELCOME",
     "help": "HELP",
     "team": "TEAM",
@@ -55,8 +52,6 @@ _TITLES = {
     "roster": "PARTICIPANTS",
     "activity": "TEAM ACTIVITY",
 }
-# These panes cannot be focused. The bottom border of each shows the key that opens its full content.
-_OPENING_KEYS = {"pins": "p", "service": "o", "activity": "t"}
 
 
 class Screen:
@@ -77,11 +72,11 @@ class Screen:
     def render(self, view: TeamView, ui: UiState, size: tuple[int, int], toast: Row) -> list[Row]:
         """Return the whole screen. `toast` is a temporary message as a row of one span, or an empty row for none."""
         width = size[0]
-        rows = [self._render_bar(name, view, ui, width) for name in ("drill_title", "team_bar", "batches")]
-        if not view.has_started:  # the clock and the batches mean nothing yet
+        rows = [self._render_bar(name, view, ui, width) for name in ("drill_title", "team_bar", "drill_summary")]
+        if not view.has_started:  # the clock means nothing yet
             rows[0] = fit([[(" ╱╱ ", "accent"), ("faultline", "title"), (" team drill", "text")]], width, 1)[0]
         for band in self.arrange(view, ui, size):
-            framed = [self._render_framed_pane(box, view, ui, size) for box in band]
+            framed = [self._render_pane(box, view, ui, size) for box in band]
             rows += [tuple(chain(*parts)) for parts in zip(*framed, strict=True)]
         return [*rows, *self.render_bottom(view, ui, size, toast)]
 
@@ -119,8 +114,11 @@ class Screen:
     def _render_pane_content(self, name: str, view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
         return self.painter.rows(name, view if name in _TEAM_PANES else view.drill, ui, width, height)
 
-    def _render_framed_pane(self, box: PaneBox, view: TeamView, ui: UiState, size: tuple[int, int]) -> list[Row]:
-        """Return a pane's rows, including its border."""
+    def _render_pane(self, box: PaneBox, view: TeamView, ui: UiState, size: tuple[int, int]) -> list[Row]:
+        """Return a pane's rows, including any border."""
+        if not box.framed:
+            rows = _pad(self._render_pane_content(box.name, view, ui, box.width, box.height), box.height)
+            return [fill_to_width(make_row_printable(row), box.width) for row in rows]
         state = ui.mode_state(TeamState)
         is_focused = box.name == (state.overlay or find_focused_pane(ui))
         title = DIALOG_TITLES[ui.mode_state(DrillState).dialog] if box.name == DIALOG_PANE else _TITLES[box.name]
@@ -134,8 +132,6 @@ class Screen:
         else:
             rows = self._render_pane_content(box.name, view, ui, box.content_width, box.content_height)
             foot = _pane_footer(box.name, ui, size)
-        if box.name in ("log", "processes") and (batch := selected_older_batch(view.drill, ui)):
-            head += ((f"  batch {batch}", "warn"),)
         style = "frame.lit" if is_focused else "frame"
         edge = ("│", style)
         return [
@@ -149,8 +145,8 @@ class Screen:
 
 
 def _pane_footer(name: str, ui: UiState, size: tuple[int, int]) -> Row:
-    if name in _OPENING_KEYS:
-        return (f"{_OPENING_KEYS[name]} ", "key"), ("open", "dim")
+    if name == "activity":
+        return ("t ", "key"), ("open", "dim")
     if ui.mode_state(TeamState).overlay or len(list_focusable_panes(ui)) == 1:
         return ()
     if ui.zoom:

@@ -139,9 +139,9 @@ def _find_correction(log: DrillLog, question: Question, answer: Answer, at_s: fl
     """Return the true fact if an answer given at `at_s` is wrong, and otherwise ""."""
     match question.topic:
         case Topic.ONGOING if answer.value:
-            return "" if _may_be_ongoing(log, at_s) else "the last batch was clean"
+            return "" if _may_be_ongoing(log, at_s) else "the impact had stopped"
         case Topic.ONGOING:
-            ongoing = "the last batch had customer impact" if log.servers is None else "requests or probes still failed"
+            ongoing = "customers were still affected" if log.servers is None else "requests or probes still failed"
             return "" if _may_be_over(log, at_s) else ongoing
         case Topic.AFFECTED:
             # The trainee may count distinct items, or add up the counts that the console shows for each batch.
@@ -152,20 +152,22 @@ def _find_correction(log: DrillLog, question: Question, answer: Answer, at_s: fl
             return f"there were {when_asked:,} at the time of the question"
         case Topic.SINCE:
             impacted = _impacted_batches(log, question.at_s)
-            return _correct_start(log, answer, impacted[0]) if impacted else ""
+            return _correct_start(log, answer, at_s, impacted[0]) if impacted else ""
 
 
 def _impacted_batches(log: DrillLog, until_s: float) -> list[BatchResult]:
     return [batch for batch in log.valid_affected_batches if not batch.clean and batch.began_s <= until_s]
 
 
-def _correct_start(log: DrillLog, answer: Answer, first_impacted: BatchResult) -> str:
+def _correct_start(log: DrillLog, answer: Answer, at_s: float, first_impacted: BatchResult) -> str:
     """Accept any moment from the end of the last healthy batch to the end of the first batch with impact."""
     healthy = [batch for batch in log.batches if batch.number < first_impacted.number and not batch.affected]
     if answer.is_batch:
         is_right = max((batch.number for batch in healthy), default=0) < answer.value <= first_impacted.number
     else:
         from_s = max((batch.ended_s for batch in healthy), default=0.0)
-        is_right = int(from_s) <= answer.value <= first_impacted.ended_s + 1  # the console shows whole seconds
-    started = f"it began in batch {first_impacted.number}, at {format_minutes(first_impacted.began_s)}"
-    return "" if is_right else started
+        meanings_s = [answer.value] * answer.is_clock_time + [at_s - answer.value] * answer.is_age
+        # The console shows whole seconds.
+        is_right = any(int(from_s) <= began_s <= first_impacted.ended_s + 1 for began_s in meanings_s)
+    period = f"{format_minutes(first_impacted.began_s)} and {format_minutes(first_impacted.ended_s)}"
+    return "" if is_right else f"it began between {period}"

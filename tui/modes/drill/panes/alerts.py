@@ -1,63 +1,71 @@
-"""The ALERTS pane of the on-call console: the alerts with their current values, questions and hints."""
+"""The ALERTS pane of the on-call console. Its heading has the main alert; questions, hints and other alerts follow."""
 
 from __future__ import annotations
 
 from itertools import chain
 
-from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.observations import AlertState
-from tui.modes.drill.panes.rendering import visible_rows
+from tui.modes.drill.panes.rendering import heading_room, is_focused, render_heading, visible_rows
 from tui.modes.drill.view import DrillView, Hint
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
+
+TITLE = "ALERTS"
+HINT_READING_S = 45.0  # for this long, a hint takes rows from the other panes
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render a question, the latest hint, the alerts (firing ones first), the page's state and the older hints."""
-    hints = [_hint_rows(entry, width) for entry in reversed(view.hints)]
-    if view.pages:
-        alerts = sorted(view.alerts, key=lambda alert: not alert.is_firing)
-        blocks = [_alert_rows(view, alert, width) for alert in alerts]
-        if sum(map(len, blocks)) >= height:  # make room by leaving out the former values of cleared alerts
-            blocks = [block if alert.is_firing else block[:1] for alert, block in zip(alerts, blocks, strict=True)]
-        body = [*chain(*blocks), _page_row(view, ui)]
-    else:
+    headline, lines = _lay_out(view, width)
+    hint: Row = ()
+    if len(lines) >= height and view.pages:
+        key = "tab" if not is_focused(ui, "alerts") else "↑↓" if height > 1 else "z"
+        firing = sum(alert.is_firing for alert in view.alerts)
+        hint = ((f"{key} ", "key"), (f"{firing} firing", "bad") if firing > 1 else ("more", "dim"))
+    heading = render_heading(ui, "alerts", TITLE, width, headline, hint)
+    return fit([heading, *visible_rows(ui, "alerts", lines, height - 1)], width, height, ascii=ui.ascii)
+
+
+def count_rows(view: DrillView, width: int) -> tuple[int, int]:
+    """Return the heights that show the messages to the trainee, and that show everything."""
+    total = 1 + len(_lay_out(view, width)[1])
+    return 1 + len(_message_rows(view, width)), total
+
+
+def _lay_out(view: DrillView, width: int) -> tuple[Row, list[Row]]:
+    """Return the text of the heading, and the rows below it."""
+    older_hints = chain(*(_hint_rows(hint, width) for hint in reversed(view.hints) if hint not in _new_hint(view)))
+    alerts = sorted(view.alerts, key=lambda alert: not alert.is_firing)
+    if not alerts:
         wait = f"within about {view.page_wait_s:.0f} s" if view.page_wait_s >= 1 else "soon"
-        body = [((" No alerts.", "dim"), ("" if view.is_paused else f" Expect a page {wait}.", "accent"))]
-        if view.objective:
-            body += wrap_to_rows(f"{view.objective}.", width - 2, "text", " Service objective: ")
-    questions = [wrap_to_rows(asked.text, width - 2, "warn", " Stakeholder: ") for asked in view.open_questions[:1]]
-    lines = [*chain(*questions), *chain(*hints[:1]), *body, *chain(*hints[1:])]
-    return fit(visible_rows(ui, "alerts", lines, height), width, height, ascii=ui.ascii)
+        headline: Row = (("✓ none", "good"), ("" if view.is_paused else f"  Expect a page {wait}.", "accent"))
+        body = wrap_to_rows(f"{view.objective}.", width - 1, "dim", " Objective: ") if view.objective else []
+    elif not alerts[0].is_firing:
+        headline = ((f"✓ {count(len(alerts), 'alert')} cleared", "good"),)
+        body = [*chain(*(_alert_rows(alert, width) for alert in alerts))]
+    else:
+        headline = ((f"▲ {alerts[0].name}", "bad"), (f"  {alerts[0].describe()}", "text"))
+        is_complete = width_of(headline) <= heading_room(TITLE, width)
+        body = [*chain(*(_alert_rows(alert, width) for alert in alerts[is_complete:]))]
+    return headline, [*_message_rows(view, width), *body, *older_hints]
 
 
-def _alert_rows(view: DrillView, alert: AlertState, width: int) -> list[Row]:
-    """Render an alert's name, state and current value, on one row if they fit."""
-    heading: Row = (
-        ((f" ▲ {alert.name}  FIRING", "bad"),)
-        if alert.is_firing
-        else ((" ✓ ", "good"), (alert.name, "text"), ("  cleared", "good"))
-    )
-    text = alert.describe(is_batch_running=view.is_batch_running)
-    style = "text" if alert.is_firing else "dim"
-    if width_of([*heading, (text, style)]) + 2 < width:
-        return [(*heading, (f"  {text}", style))]
-    return [heading, *wrap_to_rows(text, width - 4, style, "   ")]
+def _message_rows(view: DrillView, width: int) -> list[Row]:
+    """Render the stakeholder's oldest question, unless the narration has it, and a new hint."""
+    asked = () if view.is_reply_due else view.open_questions[:1]
+    questions = (wrap_to_rows(question.text, width - 1, "warn", " Stakeholder: ") for question in asked)
+    return [*chain(*questions, *(_hint_rows(hint, width) for hint in _new_hint(view)))]
 
 
-def _page_row(view: DrillView, ui: UiState) -> Row:
-    """Render the time of the first page and whether it was acknowledged. One acknowledgement covers all pages."""
-    first = view.pages[0]
-    paged = (f"   first page at {format_minutes(first.at_s)} in batch {first.batch}", "dim")
-    if view.acknowledged_s is None:
-        return paged, ("   not acked", "warn") if ui.observer else ("   press a to ack", "key")
-    return paged, (f"   acked after {view.acknowledged_s - first.at_s:.0f} s", "good")
+def _new_hint(view: DrillView) -> list[Hint]:
+    return [hint for hint in view.hints[-1:] if view.now_s - hint.at_s < HINT_READING_S]
 
 
-def _hint_rows(entry: Hint, width: int) -> list[Row]:
-    return wrap_to_rows(
-        entry.text,
-        width - 2,
-        "accent",
-        f" {entry.author[:1].upper()}{entry.author[1:]}: " if entry.author else " Hint: ",
-    )
+def _alert_rows(alert: AlertState, width: int) -> list[Row]:
+    if alert.is_firing:
+        return wrap_to_rows(alert.describe(), width - 1, "text", f" ▲ {alert.name}  ", "bad", lines_max=6)
+    return wrap_to_rows(alert.describe(), width - 1, "dim", f" ✓ {alert.name} cleared  ", "good", lines_max=6)
+
+
+def _hint_rows(hint: Hint, width: int) -> list[Row]:
+    author = hint.author or "hint"
+    return wrap_to_rows(hint.text, width - 1, "accent", f" {author[:1].upper()}{author[1:]}: ")

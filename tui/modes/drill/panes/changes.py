@@ -1,20 +1,34 @@
 """The CHANGES pane of the on-call console: the service's change log (releases and trainee changes), oldest first.
 
-A *release* is a simulated deployment that changes a setting. It may or may not have triggered the incident.
+A *release* is a simulated deployment that changes a setting. It may or may not have triggered the incident. Each
+change by others has a number, which also marks its time below the charts.
 """
 
 from __future__ import annotations
 
+from itertools import cycle
+
 from cluster.text.durations import format_minutes
-from scenarios.drill.trainee.observations import Change
-from tui.modes.drill.panes.rendering import is_focused, overflow_key
+from tui.modes.drill.panes.charts import Mark
+from tui.modes.drill.panes.rendering import is_focused, overflow_key, render_heading
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.blocks import block_at, render_visible_blocks
+from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 CHANGE_ROWS_MAX = 3
+OWN_MARK = "◆"
+_NUMBERS = "123456789abcdefghijk"  # one cell each, to fit on the time axis
+
+
+def list_marks(view: DrillView) -> list[Mark]:
+    """Return the mark of each change."""
+    numbers = cycle(_NUMBERS)
+    return [
+        Mark(change.at_s, *((OWN_MARK, "accent") if change.author == "trainee" else (next(numbers), "badge.warn")))
+        for change in view.changes
+    ]
 
 
 def change_ids(view: DrillView) -> list[str]:
@@ -29,63 +43,61 @@ def selected_index(view: DrillView, ui: UiState) -> int:
     return keys.index(state.selected_item) if state.selected_item in keys else len(keys) - 1
 
 
+def count_rows(view: DrillView, width: int) -> int:
+    """Return the height that shows every change in full."""
+    return 1 + sum(len(_change_rows(view, index, mark, width)) for index, mark in enumerate(list_marks(view)))
+
+
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    if not view.changes:
-        return fit([((" No recent changes.", "dim"),)], width, height, ascii=ui.ascii)
-    return fit([row for _, row in _lay_out(view, ui, width, height)], width, height, ascii=ui.ascii)
+    layout = _lay_out(view, ui, width, height - 1)
+    hidden = len(view.changes) - len({index for index, _ in layout})
+    hint: Row = ((f"{overflow_key(ui, 'changes')} ", "key"), (f"{hidden} more", "dim")) if hidden else ()
+    heading = render_heading(ui, "changes", "CHANGES", width, () if view.changes else (("none yet", "dim"),), hint)
+    return fit([heading, *(row for _, row in layout)], width, height, ascii=ui.ascii)
 
 
 def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
-    """Return the index of the change in row `line`, or None."""
-    layout = _lay_out(view, ui, width, height) if view.changes else []
+    """Return the index of the change in row `line` below the heading, or None."""
+    layout = _lay_out(view, ui, width, height - 1)
     return layout[line][0] if 0 <= line < len(layout) else None
 
 
-def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple[int | None, Row]]:
+def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple[int, Row]]:
     """Return the visible rows, each with the index of its change."""
-    selected = selected_index(view, ui)
-    key = overflow_key(ui, "changes")
+    if not view.changes or height < 1:
+        return []
+    marks = list_marks(view)
+    selected = selected_index(view, ui) if is_focused(ui, "changes") else -1
 
     def render(index: int, rows_max: int = CHANGE_ROWS_MAX) -> list[Row]:
-        is_selected = index == selected and is_focused(ui, "changes")
-        return _change_rows(view, view.changes[index], width, rows_max, is_selected=is_selected)
+        return _change_rows(view, index, marks[index], width, min(rows_max, height), is_selected=index == selected)
 
-    if ui.mode_state(DrillState).selected_item in change_ids(view):  # the trainee is scrolling through the full texts
-        blocks = [render(index) for index in range(len(view.changes))]
-        visible = render_visible_blocks(blocks, selected, height, key)
-        return [(block_at(blocks, selected, height, line), row) for line, row in enumerate(visible)]
-
-    # Any release may be the cause, whereas the responders know their own changes. So after the newest change, the
-    # releases come first, and they are shortened before one is hidden.
-    older = range(selected - 1, -1, -1)
-    essential = [selected, *(index for index in older if view.changes[index].author != "trainee")]
-    own = [index for index in older if view.changes[index].author == "trainee"]
-    heights = dict.fromkeys(essential if len(essential) <= height else essential[: max(1, height - 1)], 1)
-    room = height - 1 if len(heights) < len(view.changes) else height  # the last row counts the hidden changes
-    for index in (*reversed(heights), *own):
-        spare = room - sum(heights.values())
-        if spare > 0:
+    if selected >= 0:
+        blocks = [render(index) for index in range(len(marks))]
+        return [(index, row) for index in visible_blocks(blocks, selected, height) for row in blocks[index]]
+    # Any release may be the cause, whereas the responders know their own changes. So the releases come first, nearest
+    # to the page first, and they are shortened before one is hidden. But a team must see its latest change.
+    page_s = view.pages[0].at_s if view.pages else view.now_s
+    own = [index for index in reversed(range(len(marks))) if marks[index].text == OWN_MARK]
+    others = sorted({*range(len(marks))} - {*own}, key=lambda index: abs(marks[index].at_s - page_s))
+    heights = dict.fromkeys([*own[: height > 1], *others][:height], 1)
+    for index in (*heights, *own):
+        if (spare := height - sum(heights.values())) > 0:
             heights[index] = len(render(index, min(CHANGE_ROWS_MAX, heights.get(index, 0) + spare)))
-    if len(heights) + 1 == len(view.changes) and sum(heights.values()) < height:
-        heights = dict.fromkeys(range(len(view.changes)), 1) | heights  # the change fits where its count would be
-    layout: list[tuple[int | None, Row]] = [(i, row) for i in sorted(heights) for row in render(i, heights[i])]
-    if hidden := len(view.changes) - len(heights):
-        layout.append((None, ((f"   {key} {hidden} more", "key"),)))
-    return layout
+    return [(index, row) for index in sorted(heights) for row in render(index, heights[index])]
 
 
-def _change_rows(view: DrillView, change: Change, width: int, rows_max: int, *, is_selected: bool) -> list[Row]:
-    when = f"{'▸' if is_selected else ' '}{format_minutes(change.at_s):>5}  "
-    release_id = view.release_ids.get(change.text, "") if change.author == "release" else ""
-    author = f"{release_id or change.author_label}  "
-    first, *more = wrap_to_rows(
-        change.summary, width - 1, "text+cursor" if is_selected else "text", when + author, lines_max=rows_max
+def _change_rows(
+    view: DrillView, index: int, mark: Mark, width: int, rows_max: int = CHANGE_ROWS_MAX, *, is_selected: bool = False
+) -> list[Row]:
+    change = view.changes[index]
+    author = {"release": view.release_ids.get(change.text, "release"), "ops": ""}.get(change.author, change.author_label)
+    lead: Row = (
+        ("▸", "cursor") if is_selected else (" ", ""),
+        (mark.text, mark.style),
+        (f" {format_minutes(change.at_s)} ", "dim"),
     )
-    return [
-        (
-            (when, "cursor" if is_selected else "dim"),
-            (author, "accent" if change.author == "trainee" else "warn"),
-            first[1],
-        ),
-        *more,
-    ]
+    style = "text+cursor" if is_selected else "text"
+    text = f"{author}  {change.summary}".strip()
+    first, *more = wrap_to_rows(text, width, style, "".join(text for text, _ in lead), lines_max=rows_max)
+    return [(*lead, first[1]), *more]

@@ -13,7 +13,7 @@ from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import merge_spans
 
 TICK_INTERVALS_S = (10, 15, 30, 60, 120, 300, 600, 1_800, 3_600)
-TICK_WIDTH_MIN = 11  # a label, and enough of the line to tell it from the next one
+TICK_WIDTH_MIN = 8  # a label, and enough of the line to tell it from the next one
 _BAR_HEIGHTS_PER_ROW = len(BARS) - 1
 
 

@@ -6,17 +6,16 @@ from cluster.text.durations import format_minutes
 from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, describe_scale_change
 from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.trainee.trends import BatchState
+from tui.modes.drill.panes import processes
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
-from tui.modes.drill.panes.rendering import is_focused
-from tui.modes.drill.state import CONSOLE_PANES, METRICS_PANE, NO_SELECTION, DrillState
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.panes.rendering import is_focused, is_log_grouped
+from tui.modes.drill.state import NO_SELECTION, DrillState
+from tui.modes.drill.view import PINS_MAX, PINS_MIN, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 # Offer a hint if there is still no diagnosis this many batch intervals after the first page.
 HINT_OFFER_AFTER_BATCHES = 3
-PINS_MIN = 2  # the recommended number of pins (log lines attached as evidence)
-PINS_MAX = 5
 _DIALOG_ADVICE = {
     "mitigate": "Select a setting with ↑ ↓ and a value with ← →, then press enter. Needless changes cost points.",
     "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
@@ -38,10 +37,7 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
     """Return the suggestion and its style. It fits in two rows of 80 columns."""
     state = ui.mode_state(DrillState)
     if view.is_rerunning_unmitigated:
-        return (
-            "One more batch is running without your mitigations, for comparison. The debrief opens when it ends.",
-            "text",
-        )
+        return "For comparison, the service now runs briefly without your mitigations. The debrief opens next.", "text"
     if state.dialog == "diagnose" and view.root_causes:
         return _diagnosis_advice(view, state), "text"
     if state.dialog == "service" and not view.service.components:
@@ -50,11 +46,13 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
         return _DIALOG_ADVICE[state.dialog], "text"
     if view.final_step:
         return f"{as_sentence(view.final_step)} The debrief opens next.", "text"
+    if view.pages and view.acknowledged_s is None:
+        return f"You were paged at {format_minutes(view.pages[0].at_s)}. Press a to acknowledge.", "bad"
+    if process := processes.describe_selected(view, ui):
+        return f"{process} Press ↑ ↓ for another process, enter for its log, or r to restart it.", "text"
     if not view.pages:
         return _suggest_before_page(view)
-    if view.acknowledged_s is None:
-        return "You have been paged. Press a to acknowledge.", "bad"
-    if view.open_questions and view.severity is not None and not view.commander:
+    if view.is_reply_due:
         return f"A stakeholder asks: {view.open_questions[0].text} Press R to reply.", "warn"
     outcome = _describe_outcome(view)
     if outcome is None:
@@ -92,8 +90,7 @@ def _suggest_before_page(view: DrillView) -> tuple[str, str]:
     if notice := _describe_host_load(view):
         return notice, "text"
     return (
-        "No alerts. Press o for an overview of the service. "
-        "To study the baseline, press tab to change panes, or ← → to see earlier request batches.",
+        "This is the healthy service. Press o for an overview, or tab to study its usual metrics and logs.",
         "text",
     )
 
@@ -104,24 +101,23 @@ def _describe_host_load(view: DrillView) -> str:
     scale = last.observation.scale or view.scale
     if last.state != BatchState.UNSCORED:
         return "" if view.scale == scale else as_sentence(describe_scale_change(scale, view.scale))
+    period = f"The period from {format_minutes(last.began_s)} is not scored"
     if not last.is_overloaded:
-        return "The last batch (marked ?) is not scored because it had no valid result."
-    if view.scale > scale:
-        return f"Batch {last.number} (?) is not scored: {describe_scale_change(scale, view.scale)}."
-    return f"Batch {last.number} (?) is not scored: {CANNOT_SLOW_DOWN}."
+        return f"{period} because it had no valid result."
+    return f"{period}: {describe_scale_change(scale, view.scale) if view.scale > scale else CANNOT_SLOW_DOWN}."
 
 
 def _describe_recovery(view: DrillView) -> str:
     if view.has_accepted_resolve:
-        more = " One more batch then runs unmitigated, for comparison." if view.needs_unmitigated_rerun else ""
-        return f"The incident will be resolved if the current batch is also clean.{more}"
+        more = " It then runs briefly unmitigated, for comparison." if view.needs_unmitigated_rerun else ""
+        return f"The incident will be resolved if the service stays healthy.{more}"
     if view.commander:
         first = "Ask" if view.diagnosis else "Press d to diagnose, then ask"
-        return f"The last two batches had no violations. {first} {view.commander} to resolve the incident."
+        return f"The service has recovered. {first} {view.commander} to resolve the incident."
     keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
     if view.has_shell:
         return f"The service has recovered. Restore any safeguard that is off, then press {keys}."
-    return f"The last two batches had no violations. Press {keys}."
+    return f"The service has recovered. Press {keys}."
 
 
 def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
@@ -131,21 +127,18 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     if view.completed_batches and view.completed_batches[-1].state == BatchState.UNSCORED:
         return _describe_host_load(view), "text"
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
-    last = next((batch for batch in reversed(view.completed_batches) if batch.number >= view.pages[0].batch), None)
+    paged_batch_s = max((batch.began_s for batch in view.batches if batch.began_s <= view.pages[0].at_s), default=0.0)
+    last = next((batch for batch in reversed(view.completed_batches) if batch.began_s >= paged_batch_s), None)
     if last is not None and last.state == BatchState.CLEAN and view.has_accepted_resolve:
-        return "One batch is clean. The incident will be resolved if the next batch is also clean.", "good"
+        return "The incident will be resolved if the service stays healthy.", "good"
     if not trainee_changes:
         return None
     if last is not None and last.state == BatchState.CLEAN:
-        return "The last batch had no violations. Wait for a second clean batch to confirm recovery.", "good"
+        return f"The impact has stopped. Wait until about {_format_next_result(view)} to confirm recovery.", "good"
     if view.has_shell:  # most commands only investigate
-        is_firing = any(alert.is_firing for alert in view.alerts)
-        return None if is_firing else ("The alerts have cleared. Wait for two clean batches.", "text")
+        return None if view.is_alert_firing else ("The alerts have cleared. Wait to confirm recovery.", "text")
     if last is None or trainee_changes[-1].effective_s > last.began_s:
-        return (
-            "Mitigation submitted. Wait for the next batch, then check its result and the ALERTS pane.",
-            "text",
-        )
+        return "Mitigation submitted. Watch the charts and the alerts for its effect.", "text"
     if not last.violations:
         return (
             f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
@@ -157,6 +150,11 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         "The incident continues. Press m to try another mitigation or to undo yours, or b to roll back a release.",
         "warn",
     )
+
+
+def _format_next_result(view: DrillView) -> str:
+    """Return the time by which the running batch, or else the next one, has ended."""
+    return format_minutes(view.now_s + view.next_batch_in_s + (0 if view.is_batch_running else view.batch_interval_s))
 
 
 def _describe_skipped_step(view: DrillView) -> str:
@@ -190,7 +188,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
         return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
     if view.has_shell:
         step = "tell the operator what to run" if view.has_operator else "press ! to investigate in a shell"
-        return f"Read ALERTS and LOG, then {step}. {_describe_skipped_step(view)}", "text"
+        return f"Read the log and the changes, then {step}. {_describe_skipped_step(view)}", "text"
     if view.diagnosis:
         return (
             "Press m to mitigate. Make the smallest change that removes the root cause. "
@@ -198,20 +196,18 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
             "text",
         )
     if len(view.pins) >= PINS_MIN:
-        text = "Press tab to check CHANGES and PROCESSES, then press d to diagnose."
+        text = "Check whether a change fits the timing, then press d to diagnose."
+    elif is_focused(ui, "log") and is_log_grouped(ui):
+        text = "New kinds of lines come first. Select one with ↑ ↓, then press enter to read and pin its lines."
     elif is_focused(ui, "log") and view.pins:
-        text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search all batches."
+        text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search the log."
     elif is_focused(ui, "log"):
         text = (
             "Select a line (↑ ↓) that shows the cause or impact, then press e to pin it or enter to search for its ID."
         )
     elif is_focused(ui, "batch_metrics"):
         text = "↑ and ↓ mark deviations from the baseline. Select an event and press enter to see its log lines."
-    elif ui.mode_state(DrillState).has_seen_metrics:
-        text = "Press tab to check LOG, CHANGES and PROCESSES, or / to search. Press e to pin evidence."
     else:
-        presses = (METRICS_PANE - ui.pane) % len(CONSOLE_PANES)
-        keys = "tab" if presses == 1 else f"tab {presses} times"
-        text = f"Stop the impact first if you can. To investigate, press {keys} to go to METRICS."
+        text = "Stop the impact first if you can. Press e to look for evidence in the log, or tab for other panes."
     is_stuck = view.page_age_s > HINT_OFFER_AFTER_BATCHES * view.batch_interval_s
     return (f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text"

@@ -11,9 +11,10 @@ Invariant: a dialog never reveals whether a diagnosis is correct or whether a mi
 
 from __future__ import annotations
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.overview import SEVERITIES
 from tui.modes.drill.panes import pins, service
-from tui.modes.drill.panes.rendering import batch_status
+from tui.modes.drill.panes.summary import describe_impact
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
@@ -151,7 +152,8 @@ def _setting_rows(
     if not setting.current:
         parts.append((("  (current value unknown)", "dim"),))
     is_immediate = setting.is_live and view.is_batch_running
-    parts.append((("  applies immediately", "warn") if is_immediate else ("  applies next batch", "dim"),))
+    later = f"  applies at {format_minutes(view.now_s + view.next_batch_in_s)}"
+    parts.append((("  applies immediately", "warn") if is_immediate else (later, "dim"),))
     for part in parts:
         if width_of([*lines[-1], *part]) > width:
             lines.append([(" ", "")])
@@ -160,16 +162,12 @@ def _setting_rows(
 
 
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:
-    """Render the resolve dialog: the results of recent batches, and the trainee's checklist."""
-    last = view.completed_batches[-5:]
-    batches: list[Span] = [(" Recent batches  ", "dim")]
-    for batch in last:
-        batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
+    """Render the resolve dialog: the state of the service, and the trainee's checklist."""
     steps = "resolve" if view.summary else "add an optional summary, then press enter again to resolve"
-    running = "; the current batch must also be clean" if view.is_batch_running else ""
     explanation = (
-        f"Press enter to {steps}. The drill ends after two consecutive clean batches{running}. "
-        "If the latest batch is not clean, the incident stays open and you lose points."
+        f"Press enter to {steps}. The drill ends once the service has stayed healthy for about "
+        f"{2 * view.batch_interval_s:.0f} s. Unless it already shows ✓ no impact, the incident stays open and you lose "
+        "points."
     )
     if view.has_shell:
         explanation += " The score also depends on the cluster that you leave behind."
@@ -181,7 +179,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
         ("Severity", f"SEV{view.severity}" if view.severity else "", "s to set it"),
         ("Last update", view.last_update, "u to post one"),
     ]
-    lines: list[Row] = [(), tuple(batches)]
+    lines: list[Row] = [(), ((f" {'Service':<16}", "dim"), describe_impact(view) or ("", ""))]
     for label, value, keys in checklist:
         text = value or f"none (press esc, then {keys})"
         lines += wrap_to_rows(text, width - 2, "text" if value else "warn", f" {label:<16}", lines_max=2)

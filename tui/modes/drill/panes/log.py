@@ -1,6 +1,6 @@
 """Draws the LOG pane of the on-call console, which merges the logs of all processes and can filter them.
 
-The pane shows either the log of one batch, or the results of a search in all batches.
+The pane shows groups of repeated lines (`grouped_log`), the log of one batch, or the results of a search in all batches.
 
 A log line's *origin* is its service and process, such as `payment-worker[w1]`. Its *reference* identifies it by batch,
 file and line number, such as `4:ledger/payd:12`. A long *line* wraps over several screen *rows*.
@@ -21,19 +21,19 @@ from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState
-from tui.modes.drill.panes.rendering import is_focused, is_searching_all_batches
+from tui.modes.drill.panes import grouped_log
+from tui.modes.drill.panes.rendering import LEVEL_STYLES, is_focused, is_log_grouped, is_searching_all_batches, render_heading
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import visible_blocks
-from tui.widgets.drawing.spans import fit, width_of, window_around
+from tui.widgets.drawing.spans import count, fit, width_of, window_around
 
 ID_FREQUENCY_MAX = 0.3  # a value that occurs in more than this share of a batch's lines is too common to be an ID
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # this many of the newest lines set the width of the origin column, so scrolling does not change it
 NARROW_INDENT = 10
 CACHED_RESULTS_MAX = 64  # enough for two search results per participant in the largest team drill
-LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 _FIELD_VALUE_WITH_DIGIT = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
@@ -169,19 +169,44 @@ def find_correlation_id(view: DrillView, ui: UiState) -> str:
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render as many complete log lines around the selection as fit."""
-    lines = [row for _, row in _lay_out(view, ui, width, height)]
-    return fit(lines or [((_explain_empty_log(view, ui), "dim"),)], width, height, ascii=ui.ascii)
+    """Render the heading, and as many groups or complete log lines around the selection as fit."""
+    lines = [row for _, row in _lay_out(view, ui, width, height - 1)] or [((_explain_empty_log(view, ui), "dim"),)]
+    if is_log_grouped(ui):
+        text: Row = ((count(len(grouped_log.list_groups(view)), "kind of line", "kinds of lines"), "dim"),)
+        hint: Row = (("l ", "key"), ("all lines", "dim"))
+    else:
+        text, hint = _describe_lines(view, ui), (("esc ", "key"), ("back", "dim"))
+    heading = render_heading(ui, "log", "LOG", width, text, () if ui.mode_state(DrillState).dialog else hint)
+    return fit([heading, *lines], width, height, ascii=ui.ascii)
+
+
+def _describe_lines(view: DrillView, ui: UiState) -> Row:
+    """Say how many lines are listed, of which period, and how they are filtered."""
+    state = ui.mode_state(DrillState)
+    found = find_matches(view, ui)
+    total = sum(found.counts.values())
+    amount = count(total, "line") if total == len(found.entries) else f"last {len(found.entries)} of {total} lines"
+    period = ("", "")
+    if is_searching_all_batches(ui):
+        amount = "searching…" if is_search_pending(view, ui) else amount
+    elif (batch := view.shown_batch(state.batch)) is not None:
+        period = f" since {format_minutes(batch.began_s)}", "dim"
+        if later := [each for each in view.batches if each.began_s > batch.began_s and state.batch]:
+            period = f" from {format_minutes(batch.began_s)} to {format_minutes(later[0].began_s)}", "warn"
+    filters = ((" of ", state.process_filter), (" matching ", ui.filter))
+    return (amount, "dim"), period, *(span for word, text in filters if text for span in ((word, "dim"), (text, "accent")))
 
 
 def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
-    """Return the index in `matching_entries` of the log line in row `line`, or None."""
-    layout = _lay_out(view, ui, width, height)
+    """Return the index of the group, or in `matching_entries` of the log line, in row `line` below the heading."""
+    layout = _lay_out(view, ui, width, height - 1)
     return layout[line][0] if 0 <= line < len(layout) else None
 
 
 def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple[int, Row]]:
     """Return the visible rows, each with the index of its log line."""
+    if is_log_grouped(ui):
+        return grouped_log.lay_out(view, ui, width, height)
     shown = matching_entries(view, ui)
     if not shown:
         return []
@@ -192,7 +217,7 @@ def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tupl
     origin_cells = max(len(entry.line.origin) for entry in shown[-ALIGNED_LINES:]) if is_aligned else 0
     blocks = []
     for index in nearby:
-        lead = _render_line_prefix(view, ui, shown[index], origin_cells, is_selected=index == cursor_index)
+        lead = _render_line_prefix(view, shown[index], origin_cells, is_selected=index == cursor_index)
         indent = width_of(lead) if is_aligned else NARROW_INDENT
         block = _wrap_message(lead, shown[index], indent, width, is_selected=index == cursor_index)
         blocks.append(
@@ -202,14 +227,12 @@ def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tupl
     return [(nearby[i], row) for i in visible for row in blocks[i]]
 
 
-def _render_line_prefix(view: DrillView, ui: UiState, entry: LogEntry, origin_width: int, *, is_selected: bool) -> Row:
+def _render_line_prefix(view: DrillView, entry: LogEntry, origin_width: int, *, is_selected: bool) -> Row:
     """Render what precedes a log line's message: the cursor, a star if it is evidence, the time, level and origin."""
     line = entry.line
     return (
         ("▸", "cursor") if is_selected else (" ", ""),
         ("★" if entry.reference in view.pins else " ", "accent"),
-        # Only a search in all batches shows the batch number.
-        (f"#{entry.batch:<2} " if is_searching_all_batches(ui) else "", "axis"),
         (f"{_format_timestamp(entry.at_s)} ", "dim"),
         (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
         (f"{line.origin:<{origin_width}} ", "accent+cursor" if is_selected else "accent"),
@@ -260,8 +283,8 @@ def _explain_empty_log(view: DrillView, ui: UiState) -> str:
         return (
             " No log lines yet."
             if not view.batches or not view.completed_batches
-            else " No log lines in this batch yet. Press ← for the previous batch."
+            else " No log lines in this period yet. Press ← for earlier ones."
         )
     process = ui.mode_state(DrillState).process_filter
     prefix = f" No lines from {process}" if process else " No lines"
-    return f"{prefix}{f' match {ui.filter!r}' if ui.filter else ' in this batch'}. Press esc to show all lines."
+    return f"{prefix}{f' match {ui.filter!r}' if ui.filter else ' in this period'}. Press esc to go back."

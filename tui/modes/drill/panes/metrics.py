@@ -1,28 +1,45 @@
-"""The METRICS pane of the on-call console: charts of traffic, errors and latency, then a table of log event counts.
+"""The METRICS pane of the on-call console: charts on one time axis, with the changes and the page marked below them.
 
-The table has a column for each batch, and a row for each event that a process logs, such as "payd charged". The events
-whose counts deviate most from the healthy baseline batches come first. Pressing Enter on an event shows its log lines.
+A tall pane also has a table of log event counts, with a column for each batch and a row for each event that a process
+logs, such as "payd charged". The events whose counts deviate most from the baseline come first.
 """
 
 from __future__ import annotations
 
-from scenarios.drill.trainee.observations import APPLICATION_SIGNALS
-from scenarios.drill.trainee.trends import BatchState, EventTrend, baseline_observations, event_trends, signal_trends
-from tui.modes.drill.panes.charts import chart_rows
-from tui.modes.drill.panes.rendering import batch_status, deviation_arrow, is_focused, overflow_key, selected_item_index
+from math import ceil
+
+from cluster.text.durations import format_minutes
+from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
+from scenarios.drill.trainee.trends import EventTrend, event_trends
+from tui.modes.drill.panes import changes
+from tui.modes.drill.panes.charts import Mark, TimeAxis, draw_bars, draw_marks, draw_ruler
+from tui.modes.drill.panes.rendering import (
+    deviation_arrow,
+    is_focused,
+    overflow_key,
+    render_heading,
+    render_title,
+    rule_style,
+    selected_item_index,
+)
+from tui.modes.drill.series import IMPACT, Series, list_series
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import clip, fit, pad, window_around
+from tui.widgets.borders import fill_to_width
+from tui.widgets.drawing.spans import clip, fit, pad, width_of, window_around
 
+PANE = "batch_metrics"
 NAME_WIDTH_MIN = 32
 NAME_MARGIN = 5  # the cursor and arrow before a name, and the gap after it
 COLUMN_WIDTH = 6
-# The minimum height of the event table, including its heading. The charts are omitted if they would leave less.
+VALUE_WIDTH = 8
+EVENT_ROWS = 7  # the table's usual height, with its heading
 EVENT_ROWS_MIN = 3
-EVENT_ROWS_PREFERRED = 6  # the charts get taller only if this many rows remain for the event table
 CHART_ROWS_MAX = 3
-# Shown if no baseline batch had a valid result, for example because the host was overloaded.
-NO_BASELINE = " No baseline: no healthy batch has been scored."
+AXIS_STEP_S = 30  # the axis grows in steps, so that the charts do not shift every second
+AXIS_SPAN_MIN_S = 60
+# The charts that a low pane keeps if they are equally unusual. An incident's own metric ranks after these.
+_CHARTS_BY_PRIORITY = (IMPACT, ERRORS, LATENCY, TRAFFIC)
 
 
 def sorted_event_trends(view: DrillView) -> list[EventTrend]:
@@ -30,36 +47,77 @@ def sorted_event_trends(view: DrillView) -> list[EventTrend]:
     return event_trends(view.observed_batches)
 
 
+def count_charts(view: DrillView) -> int:
+    return len(list_series(view))
+
+
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the charts, and below them as many event counts as fit."""
-    charts = _chart_rows(view, ui, width, height)
-    return fit([*charts, *_event_rows(view, ui, width, height - len(charts))], width, height, ascii=ui.ascii)
+    lines = _chart_rows(view, ui, width, height)
+    if height - len(lines) >= EVENT_ROWS_MIN:
+        lines += _event_rows(view, ui, width, height - len(lines))
+    return fit(lines, width, height, ascii=ui.ascii)
 
 
 def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
-    """Return the index of the event in row `line`, or None."""
+    """Return the index of the event in row `line` below the heading, or None."""
     names = [event.name for event in sorted_event_trends(view)]
-    top = len(_chart_rows(view, ui, width, height)) + 1
-    shown = window_around(len(names), selected_item_index(ui, names), height - top)
+    top = len(_chart_rows(view, ui, width, height))
+    shown = window_around(len(names), selected_item_index(ui, names), height - top - 1)
     return shown[line - top] if 0 <= line - top < len(shown) else None
 
 
+def _choose_series(view: DrillView, count: int) -> list[Series]:
+    """Return the `count` most informative metrics, in their usual order."""
+    series = [*list_series(view).values()]
+    priorities = {name: index for index, name in enumerate(_CHARTS_BY_PRIORITY)}
+    ranked = sorted(series, key=lambda each: (not each.has_deviated, priorities.get(each.name, len(priorities))))
+    return [each for each in series if each in ranked[:count]]
+
+
 def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    trends = signal_trends(view.observed_batches)
-    # In a low pane, the application's charts give way, beginning with those that have always been normal.
-    optional = [trend for trend in reversed(trends) if trend.name in APPLICATION_SIGNALS]
-    for trend in sorted(optional, key=lambda trend: any(trend.directions)):
-        event_rows = EVENT_ROWS_MIN if any(trend.directions) else EVENT_ROWS_PREFERRED
-        if height < 1 + len(trends) + event_rows:
-            trends.remove(trend)
-    charts: list[Row] = []
-    if trends and height >= 1 + len(trends) + EVENT_ROWS_MIN:
-        chart_height = min(CHART_ROWS_MAX, max(1, (height - 1 - EVENT_ROWS_PREFERRED) // len(trends)))
-        charts = chart_rows(view, trends, width, chart_height, ascii=ui.ascii)
-        has_unscored = any(batch.state == BatchState.UNSCORED for batch in view.batches)
-        if has_unscored and not baseline_observations(view.observed_batches):
-            charts.append(((NO_BASELINE, "dim"),))
-    return charts
+    """Render the heading with the time labels, the charts and the marks."""
+    has_focus = is_focused(ui, PANE)
+    room = height - 2  # without the heading and the marks
+    if has_focus:
+        room = max(1, room - EVENT_ROWS_MIN)
+    shown = _choose_series(view, room)
+    if not shown:
+        return [render_heading(ui, PANE, "METRICS", width, (("none yet", "dim"),))]
+    spare = height - 2 - EVENT_ROWS if has_focus or room >= 2 * len(shown) + EVENT_ROWS else room
+    chart_height = min(CHART_ROWS_MAX, max(1, spare // len(shown)))
+    name_width = min(max(len("p99 latency"), *(len(each.name) for each in shown)), width // (2 if has_focus else 4))
+    left = name_width + 4
+    end_s = max(AXIS_SPAN_MIN_S, AXIS_STEP_S * ceil(view.now_s / AXIS_STEP_S))
+    axis = TimeAxis(0, end_s, max(1, width - left - 2 * VALUE_WIDTH - 1))
+    rule = rule_style(ui, PANE)
+    title: Row = (("─", rule), render_title(ui, PANE, "METRICS"))
+    columns = (f"{'now':>{VALUE_WIDTH}}{'usual':>{VALUE_WIDTH}}", "dim")
+    lines: list[Row] = [(*title, ("─" * (left - 1 - width_of(title)), rule), (" ", ""), *draw_ruler(axis, rule), columns)]
+    for each in shown:
+        *upper, bottom = draw_bars(each.samples, axis, chart_height, ascii=ui.ascii)
+        style = "warn" if each.direction else "text"
+        name = fill_to_width(clip(((each.name, style),), name_width), name_width + 1)
+        now = (f"{each.format(each.value):>{VALUE_WIDTH}}", style)
+        usual = (f"{each.format(each.usual):>{VALUE_WIDTH}}", "dim")
+        lines += [((" " * left, ""), *row) for row in upper]
+        lines.append(((" ", ""), deviation_arrow(each.direction), *name, *bottom, now, usual))
+    return [*lines, ((f"{'   changes':<{left}}", "dim"), *_render_marks(view, axis))]
+
+
+def _render_marks(view: DrillView, axis: TimeAxis) -> Row:
+    """Mark the changes and the first page. The trainee's own changes are marked only where there is room."""
+    marks = changes.list_marks(view)
+    others = [mark for mark in marks if mark.text != changes.OWN_MARK]
+    others += [Mark(page.at_s, "▲", "bad") for page in view.pages[:1]]
+    own = {axis.column(mark.at_s): mark for mark in marks if mark.text == changes.OWN_MARK}
+    ordered = sorted([*others, *own.values()])
+    # The word follows the page's mark only if it displaces no other mark.
+    for index, mark in enumerate(ordered):
+        following = axis.column(ordered[index + 1].at_s) if ordered[index + 1 :] else axis.width + VALUE_WIDTH
+        if mark.text == "▲" and following > axis.column(mark.at_s) + len("▲page") + len(others):
+            ordered[index] = mark._replace(text="▲page")
+    return draw_marks(ordered, axis, VALUE_WIDTH)
 
 
 def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -71,15 +129,14 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     max_columns = max(1, (width - name_cells - 2) // COLUMN_WIDTH)
     first = max(0, len(view.batches) - max_columns)
     selected = selected_item_index(ui, [event.name for event in events])
-    focused = is_focused(ui, "batch_metrics")
+    focused = is_focused(ui, PANE)
     shown = window_around(len(events), selected if focused else 0, height - 1)
     head: list[Span] = [
-        (_count_label(len(shown), len(events), overflow_key(ui, "batch_metrics"))[: name_cells - 1], "axis")
+        (_count_label(len(shown), len(events), overflow_key(ui, PANE))[: name_cells - 3], "axis")
     ]
     for index, batch in enumerate(view.batches[first:]):
-        glyph, style = batch_status(batch)
-        pad(head, name_cells + index * COLUMN_WIDTH)
-        head += [(f"{batch.number:>3}", "axis"), (glyph[0], style)]
+        pad(head, name_cells + index * COLUMN_WIDTH - 2)
+        head.append((f"{format_minutes(batch.began_s):>5}", "axis"))
     return [
         tuple(head),
         *(tuple(_event_row(events[i], first, name_cells, is_selected=focused and i == selected)) for i in shown),
@@ -94,7 +151,7 @@ def _name_column_width(trends: list[EventTrend], width: int) -> int:
 
 def _count_label(shown_count: int, total: int, key: str) -> str:
     """Return the column heading, which says how many events fit and which key shows the others."""
-    return f" {total} events" if shown_count == total else f" {shown_count} of {total} events, {key} for more"
+    return f" {total} log events" if shown_count == total else f" {shown_count} of {total} events, {key} for more"
 
 
 def _event_row(trend: EventTrend, first_batch_index: int, name_width: int, *, is_selected: bool) -> list[Span]:

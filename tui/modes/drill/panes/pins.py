@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from cluster.text.durations import format_minutes
+from scenarios.drill.trainee.actions import LineId
+from tui.modes.drill.panes.rendering import render_heading
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import render_visible_blocks
@@ -11,20 +14,20 @@ NO_PINS = "No pins. Press e on a log line to pin it."
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(render_visible_blocks(rows_per_pin(view, width), 0, height, "p"), width, height, ascii=ui.ascii)
+    lines = render_visible_blocks(rows_per_pin(view, width), 0, height - 1, "p")
+    heading = render_heading(ui, "pins", "EVIDENCE", width, hint=(("p ", "key"), ("open", "dim")))
+    return fit([heading, *lines], width, height, ascii=ui.ascii)
 
 
 def rows_per_pin(view: DrillView, width: int, selected: int = -1) -> list[list[Row]]:
-    """Render each pin's location and text. `selected` is the index of the pin under the cursor.
-
-    The location `4:ledger/payd:12` means line 12 of the log `ledger/payd` in the drill's fourth workload run.
-    """
+    """Render each pin's time, process and text. `selected` is the index of the pin under the cursor."""
     if not view.pins:
         return [wrap_to_rows(NO_PINS, width - 2, "dim", " ")]
     result = []
     for index, (target, text) in enumerate(view.pins.items()):
         lead, style = ("▸★ ", "text+cursor") if index == selected else (" ★ ", "text")
-        result.append(
-            wrap_to_rows(f"{target}  {text or '(whole file)'}", width - 2, style, lead, "accent", lines_max=6)
-        )
+        label = f"the whole log {target}"
+        if (line_id := LineId.parse(target)) is not None:
+            label = f"{format_minutes(view.pin_times_s.get(target, 0))} {line_id.file.partition('/')[2]}  {text}"
+        result.append(wrap_to_rows(label, width - 2, style, lead, "accent", lines_max=6))
     return result

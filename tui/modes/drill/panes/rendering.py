@@ -1,4 +1,4 @@
-"""Helpers shared by the drill panes: status glyphs for batches, time formats, focus and scrolling."""
+"""Helpers shared by the drill panes: headings, status glyphs for batches, focus and scrolling."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ from tui.modes.drill.debrief_view import DebriefedBatch
 from tui.modes.drill.state import CONSOLE_PANES, DEBRIEF_PANES, DrillState
 from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import clip, width_of
 
+LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 # The glyph and style for each batch state.
 BATCH_GLYPHS = {
     BatchState.RUNNING: ("▸", "accent"),
@@ -35,6 +37,30 @@ def batch_status(batch: BatchView | DebriefedBatch) -> Span:
     return f"{glyph}{impact}" if batch.state == BatchState.IMPACTED and impact else glyph, style
 
 
+def render_heading(ui: UiState, pane: str, title: str, width: int, text: Row = (), hint: Row = ()) -> Row:
+    """Render the first row of a console pane: `─ TITLE text ───── hint ─`. The title shows whether it has the focus."""
+    line_style = rule_style(ui, pane)
+    if ui.zoom:
+        hint = (*hint, ("  z " if hint else "z ", "key"), ("all panes", "dim"))
+    right: Row = ((" ", ""), *hint, (" ─", line_style)) if hint else ()
+    text = clip(text, heading_room(title, width) - width_of(right))
+    left: Row = (("─", line_style), render_title(ui, pane, title), *(((" ", ""), *text, (" ", "")) if text else ()))
+    return (*left, ("─" * (width - width_of(left) - width_of(right)), line_style), *right)
+
+
+def render_title(ui: UiState, pane: str, title: str) -> Span:
+    return f" {title} ", "badge" if is_focused(ui, pane) else "heading"
+
+
+def rule_style(ui: UiState, pane: str) -> str:
+    return "frame.lit" if is_focused(ui, pane) else "frame"
+
+
+def heading_room(title: str, width: int) -> int:
+    """Return the width that a heading has for its text and its hint."""
+    return width - len(f"─ {title}   ─")
+
+
 def deviation_arrow(deviation: float) -> Span:
     """Return an up or down arrow for a metric that deviates from its baseline, or else blanks of the same width."""
     if not deviation:
@@ -45,28 +71,27 @@ def deviation_arrow(deviation: float) -> Span:
 def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[Row]:
     """Return the part of `lines` that is visible in the pane named `pane`.
 
-    Only the focused pane scrolls. If more lines follow, their count replaces the last visible line.
+    Only the focused pane scrolls. In the debrief, the count of any further lines replaces the last visible line.
     """
     focused = (
         is_focused(ui, pane) if pane in CONSOLE_PANES else DEBRIEF_PANES[(ui.pane - 1) % len(DEBRIEF_PANES)] == pane
     )
     first = min(max(0, ui.scroll), max(0, len(lines) - height)) if focused else 0
     shown = [*lines[first : first + height]]
-    if len(lines) > first + height > first:
+    if len(lines) > first + height > first and pane not in CONSOLE_PANES:
         shown[-1] = ((f" … {len(lines) - first - height + 1} more lines: ", "warn"), ("↓" if focused else "tab", "key"))
     return shown
-
-
-def selected_older_batch(view: DrillView, ui: UiState) -> int | None:
-    """Return the number of the older batch that the trainee has selected, or None while the newest batch is shown."""
-    state = ui.mode_state(DrillState)
-    shown = view.shown_batch(state.batch) if state.batch else None
-    return shown.number if shown is not None and shown.number != view.batches[-1].number else None
 
 
 def is_log_filtered(ui: UiState) -> bool:
     """Return whether the log is filtered by text or by process."""
     return bool(ui.filter or ui.mode_state(DrillState).process_filter)
+
+
+def is_log_grouped(ui: UiState) -> bool:
+    """Return whether the log shows groups of repeated lines instead of single lines."""
+    state = ui.mode_state(DrillState)
+    return not (state.shows_lines or state.batch or is_log_filtered(ui))
 
 
 def is_searching_all_batches(ui: UiState) -> bool:

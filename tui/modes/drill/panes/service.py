@@ -1,19 +1,14 @@
-"""The SERVICE pane and dialog of the on-call console: the service's components and their dependencies."""
+"""The SERVICE dialog of the on-call console: the service's components and their dependencies."""
 
 from __future__ import annotations
 
 from scenarios.drill.trainee.overview import describe_component
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
-from tui.widgets.drawing.blocks import render_visible_blocks
-from tui.widgets.drawing.spans import fit, wrap_to_rows
+from tui.state import Row
+from tui.widgets.drawing.spans import wrap_to_rows
 
 PARAGRAPH_LINES_MAX = 8
 NO_COMPONENTS = "The service is starting. Its components appear here in a few seconds."
-
-
-def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(render_visible_blocks(rows_per_paragraph(view, width), 0, height, "o"), width, height, ascii=ui.ascii)
 
 
 def rows_per_paragraph(view: DrillView, width: int) -> list[list[Row]]:

@@ -1,6 +1,6 @@
 """The title bar of an on-call drill. It hides the incident's name until the debrief at the end of the drill.
 
-It shows the state of the page, the declared severity, the age of the last status update, the number of the batch and
+It shows the state of the page, the declared severity, the age of the last status update, the remaining time and
 the difficulty level.
 """
 
@@ -15,7 +15,7 @@ from tui.widgets.drawing.spans import fit, width_of
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, dropping parts from the right if they do not fit."""
     spans: list[Span] = [(" ╱╱ ", "accent"), ("faultline", "title")]
-    right: Span = (f"{format_minutes(view.now_s)} ", "dim")
+    right: Span = (f"{format_minutes(view.now_s)} ", "text")
     for part in _list_title_fields(view):
         if width_of([*spans, *part, right]) + 4 > width:
             break
@@ -45,18 +45,15 @@ def _list_title_fields(view: DrillView) -> list[list[Span]]:
         parts.append(
             [(f"PAGED {ago} ago" if unacknowledged else f"paged {ago} ago", "badge.bad" if unacknowledged else "warn")]
         )
-        parts += [
-            [(f"SEV{view.severity}", "title") if view.severity else ("no severity", "warn")],
-            [_describe_last_update(view)],
-        ]
+    if view.is_paused:
+        parts.append([("paused", "badge.warn")])
+    if view.severity:
+        parts.append([(f"SEV{view.severity}", "title")])
+    if view.last_update:
+        parts.append([(f"updated {format_minutes(view.update_age_s)} ago", "warn" if view.is_update_due else "text")])
     if view.scale > 1:
         parts.append([(f"slowed {view.scale:g}x", "warn")])
-    if view.batches:
-        parts.append([(f"batch {view.batches[-1].number} of {view.batches_max}", "text")])
+    if view.pages and view.batches:
+        left_s = view.next_batch_in_s + (view.batches_max - view.batches[-1].number) * view.batch_interval_s
+        parts.append([(f"{format_minutes(left_s)} left", "dim")])
     return [*parts, [(f"level {view.level}", "dim")]]
-
-
-def _describe_last_update(view: DrillView) -> Span:
-    if not view.last_update:
-        return "no update", "warn"
-    return f"updated {format_minutes(view.update_age_s)} ago", "warn" if view.is_update_due else "text"

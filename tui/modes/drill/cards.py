@@ -1,0 +1,157 @@
+"""Describes each process and component of a drill's service as a card, with what monitoring would report.
+
+Invariant: a card shows only a process's state and role, and what its log lines or the charted metrics also show.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from cluster.telemetry.memoize import memoize_last
+from scenarios.drill.lab.observer import DISK_LATENCY, PEER_RTT, REPLICATION_LAG
+from scenarios.drill.trainee.log_lines import ObservedLine
+from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC, ObservedProcess
+from scenarios.drill.trainee.trends import BatchState
+from scenarios.spec.drill import Component
+from tui.modes.drill.series import list_series
+from tui.modes.drill.view import BatchView, DrillView
+from tui.widgets.cluster_picture.scene import Label, Node, label_role
+from tui.widgets.drawing.node_glyphs import node_glyph
+from tui.widgets.drawing.spans import count
+
+UNUSUAL_GAP_FACTOR = 3.0  # a silence is unusual from this multiple of the baseline's longest one
+UNUSUAL_GAP_MIN_S = 1.0  # a busy host causes shorter ones
+USUAL_GAP_MAX_S = 4.0  # a process that logs less often, such as an idle database, may be silent for any time
+GAUGE_MIN = 50  # ms or log entries; a healthy lab node stays far below this
+_GAUGE_FORMATS = {DISK_LATENCY: "disk {:.0f} ms", PEER_RTT: "RTT {:.0f} ms", REPLICATION_LAG: "{:.0f} behind"}
+_STATES_BY_URGENCY = ("dead", "warn", "leader", "candidate", "follower", "observer")
+
+
+class ProcessReport(NamedTuple):
+    """A process with its usual longest silence, its state (one of `_STATES_BY_URGENCY`) and its symptoms."""
+
+    process: ObservedProcess
+    usual_gap_s: float | None
+    state: str
+    symptoms: tuple[Label, ...]
+
+    @property
+    def glyph(self) -> str:
+        return "▲" if self.state == "warn" else node_glyph(self.state, ascii=False)
+
+
+def report_processes(view: DrillView, batch_number: int) -> dict[str, ProcessReport]:
+    """Report on the processes of a batch, in the order of the service overview. The number 0 means the present."""
+    batch = view.shown_batch(batch_number) if batch_number else None
+    return _report_present(view) if batch is None else _report(view, [batch], batch.began_s)
+
+
+@memoize_last
+def _report_present(view: DrillView) -> dict[str, ProcessReport]:
+    return _report(view, view.batches[-2 if view.is_batch_running else -1 :], view.recent_from_s)
+
+
+def _report(view: DrillView, batches: Sequence[BatchView], from_s: float) -> dict[str, ProcessReport]:
+    # An incident's batch starts its processes one by one. Until then, they keep their state from the previous batch.
+    processes = {process.name: (process, batch) for batch in batches for process in batch.observation.processes}
+    usual = {process.name: process for batch in view.baseline_batches[:1] for process in batch.observation.processes}
+    lines = _list_notable_lines(view, batches, from_s)
+    reports = {}
+    for name in (name for component in view.service.components for name in component.processes if name in processes):
+        process, batch = processes[name]
+        usual_gap_s = usual[name].longest_gap_s if name in usual else None
+        symptoms = (*_describe_process(process, usual_gap_s, batch), *_describe_lines(lines.get(name, ())))
+        if process.up:
+            role = process.role if process.role in ("leader", "candidate") else "follower"
+            state = "warn" if symptoms and role != "leader" else role
+        else:  # an incident's clients exit when their work is done
+            state = "dead" if view.has_steady_traffic or (name in usual and usual[name].up) else "observer"
+        reports[name] = ProcessReport(process, usual_gap_s, state, symptoms)
+    return reports
+
+
+def _list_notable_lines(view: DrillView, batches: Sequence[BatchView], from_s: float) -> dict[str, list[ObservedLine]]:
+    """Return each process's gauge samples, and its warnings and errors that the baseline did not have."""
+    routine = view.routine_patterns
+    lines: dict[str, list[ObservedLine]] = {}
+    for observation in (batch.observation for batch in batches):
+        for line in observation.lines:
+            is_notable = line.kind in _GAUGE_FORMATS or (
+                line.level in ("WARN", "ERROR") and line.pattern not in routine
+            )
+            if is_notable and observation.at_s(line) >= from_s:
+                lines.setdefault(line.process, []).append(line)
+    return lines
+
+
+def _describe_process(process: ObservedProcess, usual_gap_s: float | None, batch: BatchView) -> Iterator[Label]:
+    gap_s = process.longest_gap_s
+    if process.up and usual_gap_s is not None and usual_gap_s <= USUAL_GAP_MAX_S * (batch.observation.scale or 1):
+        if gap_s is None and batch.state != BatchState.RUNNING:
+            yield Label(("no output",), "warn")
+        elif gap_s is not None and gap_s > max(UNUSUAL_GAP_MIN_S, UNUSUAL_GAP_FACTOR * usual_gap_s):
+            seconds = f"{gap_s:.1f}" if gap_s < 10 else f"{gap_s:.0f}"
+            yield Label((f"silent {seconds} s", f"silent {gap_s:.0f}s"), "warn")
+
+
+def _describe_lines(lines: Sequence[ObservedLine]) -> Iterator[Label]:
+    for kind, value in {line.kind: line.value for line in lines if line.kind in _GAUGE_FORMATS}.items():
+        if value is not None and value >= GAUGE_MIN:
+            yield Label((_GAUGE_FORMATS[kind].format(value),), "warn")
+    levels = Counter(line.level for line in lines)
+    if levels["ERROR"]:
+        yield Label((count(levels["ERROR"], "error"),), "bad")
+    if levels["WARN"]:
+        yield Label((count(levels["WARN"], "warning"), f"{levels['WARN']} warn"), "warn")
+
+
+def build_process_card(report: ProcessReport, component: Component, selected: str) -> Node:
+    """Build the card of one server. Its role has the words of the component's description."""
+    process = report.process
+    leader, follower = ("PRIMARY", "replica") if "primary" in component.role else ("LEADER", "follower")
+    word = {"leader": leader, "follower": follower}.get(process.role, process.role or "up") if process.up else "DOWN"
+    role = label_role(report.glyph, (word,), report.state)
+    notes = _list_notes(report)
+    return Node(process.name, process.name, report.state, role, notes=notes, is_selected=process.name == selected)
+
+
+def build_component_card(reports: Sequence[ProcessReport], component: Component, selected: str) -> Node:
+    """Build one card for all processes of a component. It shows the selected one, or else the most urgent."""
+    shown = min(reports, key=lambda each: (each.process.name != selected, _rank(each)))
+    name = shown.process.name
+    alike = [each.process.name for each in reports if _rank(each) == _rank(shown) and name != selected] or [name]
+    state = {"dead": " DOWN", "observer": " done", "leader": " leads"}.get(shown.state, "")
+    if shown.state in ("follower", "observer") and len(alike) > 1:
+        words = (f"{' '.join(alike)}{state}", f"{len(alike)}{state or ' up'}")
+    else:  # the notes are about this one process
+        more = f" +{len(alike) - 1}" if len(alike) > 1 else ""
+        words = (f"{name}{more}{state}", f"{name}{state}")
+    role = label_role(shown.glyph, words, shown.state)
+    border = "follower" if shown.state == "leader" else shown.state  # the component as a whole does not lead
+    return Node(name, component.name, border, role, notes=_list_notes(shown), is_selected=name == selected)
+
+
+def _rank(report: ProcessReport) -> int:
+    return _STATES_BY_URGENCY.index("warn" if report.symptoms and report.process.up else report.state)
+
+
+def _list_notes(report: ProcessReport) -> tuple[Label, ...]:
+    starts = report.process.starts
+    restarts = (Label((count(starts - 1, "restart"),), "warn"),) if starts > 1 else ()
+    return (*report.symptoms, *restarts)
+
+
+def build_client_card(view: DrillView, component: Component) -> Node:
+    """Build the card of the component whose requests the charts measure. It has no process."""
+    series = list_series(view)
+    symptoms = [
+        Label((text.format(each.format(each.value)),), "bad")
+        for name, direction, text in ((ERRORS, 1, "{} fail"), (LATENCY, 1, "p99 {}"), (TRAFFIC, -1, "only {}"))
+        if (each := series.get(name)) is not None and each.direction == direction
+    ]
+    if not symptoms:
+        return Node("", component.name, "follower", Label(("● ok" if series else "◌ starting",), "follower"))
+    role = label_role("✖", symptoms[0].wordings, "bad")
+    return Node("", component.name, "bad", role, notes=tuple(symptoms[1:]))

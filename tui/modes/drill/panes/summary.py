@@ -1,0 +1,75 @@
+"""The bar below the drill's title. It answers whether customers are affected, and how."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import takewhile
+
+from cluster.text.durations import format_minutes
+from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
+from scenarios.drill.trainee.trends import BatchState
+from tui.modes.drill.series import list_series
+from tui.modes.drill.view import DrillView
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import fit, format_number, width_of
+
+GAP_MIN = 2
+GAP_MAX = 8
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the answers that fit. Problems are the last to be left out."""
+    if not view.in_progress:
+        return []
+    answers = [*_describe_requests(view)]
+    if (impact := describe_impact(view)) and (impact[1] == "dim" or not view.has_steady_traffic):
+        answers.insert(0, impact)
+    elif impact and view.pages and all(style != "bad" for _, style in answers):
+        answers.append(impact)
+    for answer in sorted(reversed(answers[1:]), key=lambda answer: answer[1] == "bad"):
+        if width_of(answers) + GAP_MIN * len(answers) > width:
+            answers.remove(answer)
+    gap = " " * min(GAP_MAX, max(GAP_MIN, (width - width_of(answers)) // (len(answers) + 1)))
+    spans = [span for answer in answers for span in ((gap, ""), answer)]
+    return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
+
+
+def describe_impact(view: DrillView) -> Span | None:
+    """Describe the latest completed batch, which decides whether the incident can be resolved."""
+    if not (completed := view.completed_batches):
+        return None
+    last = completed[-1]
+    if last.state == BatchState.UNSCORED:
+        return ("○ not scored: host busy" if last.is_overloaded else "○ not scored: no valid result"), "dim"
+    if last.state == BatchState.CLEAN:
+        streak = [*takewhile(lambda batch: batch.state == BatchState.CLEAN, reversed(completed))]
+        has_had_impact = any(batch.state == BatchState.IMPACTED for batch in completed)
+        if view.pages and not has_had_impact:
+            return "◌ measuring the impact", "warn"
+        return f"✓ no impact{f' since {format_minutes(streak[-1].began_s)}' if has_had_impact else ''}", "good"
+    if view.has_steady_traffic:
+        return ("▲ not recovered" if view.is_alert_firing else "◌ confirming recovery"), "warn"
+    if not last.violations:
+        return f"✖ only {last.served:.0%} of requests served", "bad"
+    if not last.impact_count:
+        return f"✖ no {view.impact_unit}, but other checks fail", "bad"
+    return f"✖ {view.impact_unit}: {format_number(last.impact_count)} in {view.batch_interval_s:.0f} s", "bad"
+
+
+def _describe_requests(view: DrillView) -> Iterator[Span]:
+    series = list_series(view)
+    if (errors := series.get(ERRORS)) is not None:
+        if errors.value is None:
+            yield from [("✖ no responses", "bad")] * bool(view.pages)
+        else:
+            text = f"{errors.format(errors.value)} of requests fail" if errors.value else "no errors"
+            yield _judge(text, is_bad=errors.direction > 0)
+    for name, direction, template in ((LATENCY, 1, "p99 {}"), (TRAFFIC, -1, "traffic {}")):
+        if (each := series.get(name)) is not None and each.value is not None:
+            is_bad = each.direction == direction
+            usual = f" (usual {each.format(each.usual)})" if is_bad else ""
+            yield _judge(template.format(each.format(each.value)) + usual, is_bad=is_bad)
+
+
+def _judge(text: str, *, is_bad: bool) -> Span:
+    return (f"✖ {text}", "bad") if is_bad else (f"✓ {text}", "good")

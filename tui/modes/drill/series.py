@@ -1,0 +1,105 @@
+"""Arranges a drill's metrics for the console: each as one series over the whole drill, with its present value."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+from statistics import fmean, median
+from typing import NamedTuple
+
+from cluster.telemetry.memoize import memoize_last
+from scenarios.drill.trainee.observations import ERRORS, LATENCY, NS, Signal
+from scenarios.drill.trainee.trends import (
+    BatchState,
+    SignalTrend,
+    baseline_observations,
+    compare_with_baseline,
+    format_measurement,
+    signal_trends,
+)
+from tui.modes.drill.panes.charts import Sample
+from tui.modes.drill.view import BatchView, DrillView
+
+IMPACT = "customer impact"
+PRESENT_SAMPLES = 5  # one per second; fewer would turn a single slow request into an incident
+
+
+class Series(NamedTuple):
+    """A metric. `direction` is 1 if the present `value` is above the normal range, -1 if below, and otherwise 0."""
+
+    name: str
+    unit: str
+    samples: tuple[Sample, ...]
+    value: float | None
+    usual: float | None
+    direction: int
+
+    @property
+    def has_deviated(self) -> bool:
+        return any(sample.style == "bad" for sample in self.samples)
+
+    def format(self, value: float | None) -> str:
+        if self.name == LATENCY and value is not None and value >= 1_000:
+            return f"{value / 1_000:.1f} s"
+        return format_measurement(value, self.unit)
+
+
+@memoize_last
+def list_series(view: DrillView) -> dict[str, Series]:
+    """Return the metrics by name. If failed requests are not the whole impact, the customer impact comes first."""
+    trends = signal_trends(view.observed_batches)
+    if view.has_steady_traffic:
+        return {trend.name: _build_per_second(view, trend) for trend in trends}
+    if trends:
+        scored = (BatchState.CLEAN, BatchState.IMPACTED)
+        signals = tuple(Signal(IMPACT, "", each.impact_count) if each.state in scored else None for each in view.batches)
+        directions = tuple(int(batch.state == BatchState.IMPACTED) for batch in view.batches)
+        trends.insert(0, SignalTrend(IMPACT, "", signals, directions, 0))
+    return {trend.name: _build_per_batch(view, trend) for trend in trends}
+
+
+def _workload_start_s(batch: BatchView) -> float:
+    observation = batch.observation
+    return observation.setup_s + max(0, observation.began_ns - observation.setup_ns) / NS
+
+
+def _choose_style(trend: SignalTrend, direction: int) -> str:
+    is_improvement = direction < 0 and trend.name in (ERRORS, LATENCY)
+    return "bad" if direction and not is_improvement else "accent"
+
+
+def _build_per_batch(view: DrillView, trend: SignalTrend) -> Series:
+    """Hold each batch's value until the next one, because the service is idle for most of the time between them."""
+    # The totals of a running batch are incomplete, so they count only if they are already too high.
+    count = len(view.batches) - (view.is_batch_running and trend.directions[-1] <= 0)
+    edges_s = [*map(_workload_start_s, view.batches[:count]), view.now_s]
+    samples = tuple(
+        Sample(from_s, value, _choose_style(trend, trend.directions[index]), until_s - from_s)
+        for index, (from_s, until_s) in enumerate(pairwise(edges_s))
+        if (value := trend.value(index)) is not None
+    )
+    value, direction = (trend.value(count - 1), trend.directions[count - 1]) if count else (None, 0)
+    return Series(trend.name, trend.unit, samples, value, trend.baseline, direction)
+
+
+def _build_per_second(view: DrillView, trend: SignalTrend) -> Series:
+    samples = tuple(_list_seconds(view, trend))
+    # The latest second is incomplete, and a second without a response has no latency.
+    recent = [each.value for each in samples if 1 <= view.now_s - each.at_s < 1 + PRESENT_SAMPLES]
+    value = (median if trend.name == LATENCY else fmean)(recent) if recent else None
+    baseline = baseline_observations(view.observed_batches)
+    direction = compare_with_baseline(Signal(trend.name, trend.unit, value), baseline)
+    return Series(trend.name, trend.unit, samples, value, trend.baseline, direction)
+
+
+def _list_seconds(view: DrillView, trend: SignalTrend) -> Iterator[Sample]:
+    for batch, signal, direction in zip(view.batches, trend.signals, trend.directions, strict=True):
+        if signal is None or signal.value is None:
+            continue
+        # A batch that deviates may also have normal seconds: those that are nearer to the usual value than to its own.
+        midpoint = ((trend.baseline or 0.0) + signal.value) / 2
+        start_s = _workload_start_s(batch)
+        for second, value in enumerate(signal.samples):
+            if value is not None:
+                is_unusual = (value - midpoint) * direction > 0
+                yield Sample(start_s + second, value, _choose_style(trend, direction if is_unusual else 0))
