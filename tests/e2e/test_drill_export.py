@@ -30,7 +30,7 @@ def test_redirected_json_drill_is_interactive(lines: bool, runtime: Path) -> Non
         if lines:
             terminal.until("batch 1:")
         else:
-            terminal.until(r"batch \d of 5")
+            terminal.until("kinds of lines")
             terminal.press(":")
         terminal.type_line("note typed by a person")
         if not lines:

@@ -40,7 +40,7 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
         lines = ["--lines"] * (how != "console")
         lost.start("drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", *lines, **state)
         # A batch's result depends on the host: an overloaded one leaves it unscored.
-        before = lost.until(FIRST_RESULT if lines else r"batch 2\b", within_s=BATCHES_DEADLINE_S)
+        before = lost.until(FIRST_RESULT if lines else "✓ no impact|○ not scored", within_s=BATCHES_DEADLINE_S)
         with closing(ProcessWatcher(descendants(lost.shell))) as family:
             lost.hang_up()
             assert family.still_there() == []
@@ -53,7 +53,9 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
             found.until(f"(?m)^  {re.findall(FIRST_RESULT, before)[0]}", "batch 2: ", within_s=BATCHES_DEADLINE_S)
             found.press("C-c")
         else:
-            found.until(r"batch 3\b", within_s=BATCHES_DEADLINE_S)
+            found.until("kinds of lines")
+            found.press("l")
+            found.until("lines since (?!0:00)", within_s=BATCHES_DEADLINE_S)  # a later batch
             found.press("q", "q")
         found.until(r"over \d+")
         found.start("drills", **state)

@@ -45,7 +45,7 @@ async def test_team_follows_the_operator_from_the_page_to_the_post_mortem(runtim
         async with connect(link) as commander:
             await commander.send("resize", columns=220, rows=60)
             await commander.send("key", key="enter")
-            await commander.wait_for_text("You have been paged")
+            await commander.wait_for_text("You were paged")
             await type_line(commander, f":shell touch {runtime}/denied")
             await commander.wait_for_text("only the operator")
             terminal.type_line("PGPASSWORD=hunter2 read r")

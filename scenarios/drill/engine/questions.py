@@ -38,14 +38,18 @@ _TENS = "twenty thirty forty fifty sixty seventy eighty ninety"
 _NUMBER_WORDS = dict(zip(f"zero {_UNITS} {_TEENS} {_TENS}".split(), (*range(20), *range(20, 100, 10)), strict=True))
 _MULTIPLIERS = {"dozen": 12, "hundred": 100, "thousand": 1_000, "k": 1_000}
 _NUMBER = r"[0-9]{1,15}(?:\.[0-9]+)?"
-_YES_OR_NO = re.compile(r"(?P<yes>y|yes|yeah|yep|yup|still|ongoing)\b|(?:n|no|nope|not any ?more|not now)\b")
+_YES_OR_NO = re.compile(
+    r"(?P<yes>y|yes|yeah|yep|yup|still|ongoing)\b|(?:n|no|nope|not any ?more|not now)\b(?! idea| more than)"
+)
 _BATCH = re.compile(r"\bbatch ?([0-9]{1,4})\b")
 _CLOCK = re.compile(r"(?<![0-9:])([0-9]{1,4}):([0-5][0-9])(?![0-9:])")
 _DURATION = re.compile(rf"({_NUMBER}) ?(?:(m|mins?|minutes?)|s|secs?|seconds?)(?![a-z])")
 _DURATION_REST = re.compile(r"(?: and)? ([0-5]?[0-9])\b(?! ?[sm])")  # the 20 of "1 minute 20"
 _COUNT = re.compile(rf"(?<![\w.:-])({_NUMBER})(?:(?:-| to | or )({_NUMBER}))?(?![\w:%]|\.[0-9]| %| percent| ms)")
 _TIME_AGO = re.compile(r"\b(?:ago|for|last|past)\b")
-_TIME_OF_DAY = re.compile(r"\b(?:since|at|from|in|into|after)\b")
+# Saved drills were scored with "45 s" as a time on the clock, so that form cannot also be an age.
+_CLOCK_ONLY = re.compile(r"\b(?:since|at|from|in|into|after)\b|[0-9] ?s\b")
+_COUNT_IN_PERIOD = re.compile(rf"^[a-z~ ]*{_NUMBER}(?! ?(?:m|s|mins?|secs?|minutes?|seconds?)\b)[a-z ]* (?:in|since) ")
 
 
 class Question(msgspec.Struct, frozen=True):
@@ -81,6 +85,8 @@ def parse_answer(text: str) -> Answer:
     words = _spell_with_digits(" ".join(text.lower().split()))
     if match := _YES_OR_NO.match(re.sub(r"^(?:(?:about|roughly|around|since|at) |~)*", "", words)):
         return Answer(Topic.ONGOING, 1 if match["yes"] else 0)
+    if match := _COUNT_IN_PERIOD.match(words):  # such as "120 orders in the last minute"
+        words = match[0]
     if match := _BATCH.search(words):
         return Answer(Topic.SINCE, int(match[1]), is_batch=True)
     is_age = bool(_TIME_AGO.search(words))
@@ -91,7 +97,7 @@ def parse_answer(text: str) -> Answer:
         seconds = sum(float(each[1]) * (60 if each[2] else 1) for each in durations)
         if durations[-1][2] and (rest := _DURATION_REST.match(words, durations[-1].end())):
             seconds += int(rest[1])
-        return Answer(Topic.SINCE, seconds, is_clock_time=not is_age, is_age=is_age or not _TIME_OF_DAY.search(words))
+        return Answer(Topic.SINCE, seconds, is_clock_time=not is_age, is_age=is_age or not _CLOCK_ONLY.search(words))
     if match := _COUNT.search(words):
         return Answer(Topic.AFFECTED, (float(match[1]) + float(match[2] or match[1])) / 2)
     raise UsageError(f"answer: expected yes, no, a number, or a time such as 1:20, not {text!r}")
@@ -99,10 +105,10 @@ def parse_answer(text: str) -> Answer:
 
 def _spell_with_digits(text: str) -> str:
     """Rewrite each number as plain digits, such as "forty-five", "a dozen", "1,200", "1.2k" or "half a minute"."""
-    text = text.replace("half a minute", "30 s").replace("a minute and a half", "90 s")
+    text = text.replace("half a minute", "30 seconds").replace("a minute and a half", "90 seconds")
     text = re.sub(r"\ba couple(?: of)?\b", "2", re.sub(r"^none\b", "0", text))
     text = re.sub(r"\ba (?=minute|second|dozen|hundred|thousand)", "1 ", text)
-    text = re.sub(r"(?<=[0-9]),(?=[0-9]|[.!]?$)|(?<=[0-9]) (?=[0-9]{3}\b)", "", text)
+    text = re.sub(r"(?<=[0-9]),+(?=[0-9])|(?<=[0-9]) (?=[0-9]{3}\b)", "", text)
     text = re.sub(
         rf"\b(?:({_TENS.replace(' ', '|')})[ -](?={_UNITS.replace(' ', '|')}))?({'|'.join(_NUMBER_WORDS)})\b",
         lambda match: str(_NUMBER_WORDS.get(match[1], 0) + _NUMBER_WORDS[match[2]]),

@@ -154,12 +154,11 @@ class ServerObserver:
         """Summarize the batch until `at_s`."""
         assert view.lab is not None
         processes = []
-        roles = {node.node: node.role for node in view.traffic.counts.nodes}  # as the shell's `status` shows them
         for server in view.lab.servers:
             node = view.nodes[server.node]
             is_up = node.process != "down"
             gap_s = self._gap_s(server.name, at_s)
-            role = roles.get(server.node, "")
+            role = next((each.role for each in view.traffic.counts.nodes if each.node == server.node), "")
             processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, gap_s, role))
         names = (APPLICATION, *(process.name for process in processes), *self._line_counts)
         began_ns = round(self.began_s * NS)

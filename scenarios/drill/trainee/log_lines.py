@@ -13,6 +13,8 @@ from typing import AnyStr, Literal
 
 import msgspec
 
+from cluster.text.durations import format_minutes
+
 Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 _DIGIT = re.compile(r"\d")  # marks a word that varies between repetitions of a line, such as an ID or a duration
 _JSON_MESSAGE = re.compile(r'"msg":"([^"]*)"')  # etcd logs JSON objects
@@ -117,6 +119,12 @@ class LogEntry(msgspec.Struct, frozen=True, gc=False):
     batch: int
     at_s: float
     line: ObservedLine
+
+    @property
+    def timestamp(self) -> str:
+        """The time as `1:05.32`: the format of alerts and changes, plus hundredths."""
+        hundredths = max(0, int(self.at_s * 100))
+        return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
 
     @property
     def reference(self) -> str:

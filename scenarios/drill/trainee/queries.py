@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
+from cluster.text.durations import format_minutes
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.trainee.actions import Verb, is_available, to_stored_verb
@@ -26,14 +27,14 @@ _COLUMN_CHARS = 9
 # The width of the metrics table. It leaves room in 80 columns for an indent and for a "high" or "low" label.
 _TABLE_CHARS = 73
 HELP = f"""\
-Investigate (ps and log use the last completed batch of requests):
+Investigate (ps and log show the last completed period):
   status                  show the latest request results and page status
   service                 show the components and their dependencies
   alerts                  list the alerts with their current values
   metrics [TEXT]          compare metrics and event counts with the baseline
   ps                      list processes and their longest gaps in logging
   log PROCESS [TEXT]      show the log of a process
-  find TEXT               search all batches, for example for an order ID
+  find TEXT               search all logs, for example for an order ID
   changes                 list changes made by you or by a release
   settings                list the service settings and their values
   causes                  list the possible root causes
@@ -53,7 +54,7 @@ Respond:
   shell [COMMAND]         open a shell, or run one command
   note TEXT               write the summary for the post-mortem
   hint                    show the next hint (costs {HINT_COST} points)
-  resolve                 resolve the incident after two clean batches
+  resolve                 resolve the incident once the service has recovered
   end                     end the drill now, and show the answer
   quit                    end the drill now, without showing the answer"""
 # Without an argument, these actions run a query instead, which lists the possible arguments.
@@ -86,8 +87,7 @@ def format_service(service: ServiceOverview, objective: str) -> list[str]:
 
 def format_alerts(alerts: Sequence[AlertState]) -> list[str]:
     return [
-        f"  {'FIRING' if alert.is_firing else 'cleared':<7}  {alert.name}: {alert.describe()}"
-        for alert in alerts
+        f"  {'FIRING' if alert.is_firing else 'cleared':<7}  {alert.name}: {alert.describe()}" for alert in alerts
     ] or ["  no alerts"]
 
 
@@ -104,7 +104,9 @@ def format_metrics(batches: Sequence[ObservedBatch], phrase: str = "") -> list[s
     columns = min(BATCH_COLUMNS_MAX, max(2, (_TABLE_CHARS - max(map(len, names))) // _COLUMN_CHARS - 1))
     recent = range(max(0, len(batches) - columns), len(batches))
     completed = [index for index in recent if batches[index].state != BatchState.RUNNING]
-    headings = [f"batch {batches[index].number}" if index in completed else "so far" for index in recent]
+    headings = [
+        format_minutes(batches[index].observation.setup_s) if index in completed else "so far" for index in recent
+    ]
     table: list[tuple[str, list[str], float]] = [
         (
             trend.name,
@@ -158,15 +160,16 @@ def format_log(batch: ObservedBatch, process: str, phrase: str) -> list[str]:
         return _format_entries(entries, len(entries))
     if observation.search_lines(process=process):
         return [f"  no lines match {phrase!r}"]
-    return [f"  {process} logged nothing during the last request batch"]
+    return [f"  {process} logged nothing in the last period"]
 
 
 def format_search(result: SearchResult) -> list[str]:
-    """Format the last matches of a search, followed by the number of matches in each batch."""
+    """Format the last matches of a search, followed by their number."""
     if not result.entries:
         return [f"  no lines match {result.phrase!r}"]
-    counts = ", ".join(f"{count} in batch {number}" for number, count in result.counts.items() if count)
-    return [*_format_entries(result.entries, sum(result.counts.values())), f"  matches: {counts}"]
+    total = sum(result.counts.values())
+    first = f", the first at {format_minutes(result.entries[0].at_s)}" if total == len(result.entries) else ""
+    return [*_format_entries(result.entries, total), f"  matches: {total}{first}"]
 
 
 def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:
@@ -179,16 +182,16 @@ def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:
     shown = entries[-LINES_MAX:]
     reference_chars = max(len(entry.reference) for entry in shown)
     return omitted + [
-        f"  {entry.reference:<{reference_chars}}  {entry.at_s:.2f} s {entry.line.level} {entry.line.origin} "
+        f"  {entry.reference:<{reference_chars}}  {entry.timestamp} {entry.line.level} {entry.line.origin} "
         f"{entry.line.message}"
         for entry in shown
     ]
 
 
 def format_changes(changes: Sequence[Change], plan: Plan) -> list[str]:
-    return [f"  {change.at_s:6.0f} s  {describe_author(change, plan)}  {change.summary}" for change in changes] or [
-        "  no changes"
-    ]
+    return [
+        f"  {format_minutes(change.at_s):>5}  {describe_author(change, plan)}  {change.summary}" for change in changes
+    ] or ["  no changes"]
 
 
 def describe_author(change: Change, plan: Plan) -> str:

@@ -110,7 +110,7 @@ class TextPrompt:
     def _last_completed_batch(self) -> ObservedBatch:
         completed = [batch for batch in observed_batches(self._session) if batch.state != BatchState.RUNNING]
         if not completed:
-            raise UsageError("no request batch has completed yet")
+            raise UsageError("no results yet; try again in a few seconds")
         return completed[-1]
 
     def _query_log(self, argument: str) -> list[str]:

@@ -10,6 +10,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
+from cluster.text.durations import format_minutes
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from tui.cli.drill.output import is_terminal_lost
@@ -165,4 +166,4 @@ def _print_introduction(session: DrillSession, spec: IncidentSpec) -> None:
 def _print_event(at_s: float, text: str) -> None:
     from tui.cli.wrapping import wrap_labelled
 
-    print(wrap_labelled(f"{at_s:6.1f} s  {text}"), file=sys.stderr)
+    print(wrap_labelled(f"{format_minutes(at_s):>5}  {text}"), file=sys.stderr)

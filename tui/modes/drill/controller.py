@@ -272,7 +272,7 @@ class DrillController(Controller):
         return []
 
     def handle_escape(self) -> bool:
-        """Handle escape: clear the log filter, else return to the present and the grouped log. Return whether it did."""
+        """Clear the log filter, or else return to the grouped log. Return whether the key was used."""
         if self._store.ui.zoom:
             return False
         if is_log_filtered(self._store.ui) and self._dashboard.focused_pane() != "processes":

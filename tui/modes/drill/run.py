@@ -400,8 +400,12 @@ class DrillRun:
     def _list_hints(self) -> tuple[Hint, ...]:
         """Return the instructor's hints and the requested ones, oldest first."""
         session = self._session
-        hints = [Hint(each.text, each.actor or "instructor", each.at_s) for each in session.remarks if each.kind == "hint"]
-        hints += [Hint(each.action.argument, "", each.at_s) for each in session.actions if each.action.verb == Verb.HINT]
+        hints = [
+            Hint(each.text, each.actor or "instructor", each.at_s) for each in session.remarks if each.kind == "hint"
+        ]
+        hints += [
+            Hint(each.action.argument, "", each.at_s) for each in session.actions if each.action.verb == Verb.HINT
+        ]
         return tuple(sorted(hints, key=lambda hint: hint.at_s))
 
     def _build_batch_views(self, meter: ImpactMeter) -> tuple[BatchView, ...]:

@@ -52,7 +52,9 @@ def list_series(view: DrillView) -> dict[str, Series]:
         return {trend.name: _build_per_second(view, trend) for trend in trends}
     if trends:
         scored = (BatchState.CLEAN, BatchState.IMPACTED)
-        signals = tuple(Signal(IMPACT, "", each.impact_count) if each.state in scored else None for each in view.batches)
+        signals = tuple(
+            Signal(IMPACT, "", each.impact_count) if each.state in scored else None for each in view.batches
+        )
         directions = tuple(int(batch.state == BatchState.IMPACTED) for batch in view.batches)
         trends.insert(0, SignalTrend(IMPACT, "", signals, directions, 0))
     return {trend.name: _build_per_batch(view, trend) for trend in trends}
@@ -84,8 +86,12 @@ def _build_per_batch(view: DrillView, trend: SignalTrend) -> Series:
 
 def _build_per_second(view: DrillView, trend: SignalTrend) -> Series:
     samples = tuple(_list_seconds(view, trend))
+    now_s = view.now_s
+    if not view.is_batch_running:  # nothing is measured during a pause or the final checks
+        last = view.batches[-1]
+        now_s = _workload_start_s(last) + max((len(signal.samples) for signal in last.observation.signals), default=0)
     # The latest second is incomplete, and a second without a response has no latency.
-    recent = [each.value for each in samples if 1 <= view.now_s - each.at_s < 1 + PRESENT_SAMPLES]
+    recent = [each.value for each in samples if 1 <= now_s - each.at_s < 1 + PRESENT_SAMPLES]
     value = (median if trend.name == LATENCY else fmean)(recent) if recent else None
     baseline = baseline_observations(view.observed_batches)
     direction = compare_with_baseline(Signal(trend.name, trend.unit, value), baseline)

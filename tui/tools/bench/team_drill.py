@@ -43,7 +43,7 @@ BATCH_TIMEOUT_S = 120.0
 # The search phrase of each responder. Their capitalization differs, so that no search is served from another's cache.
 PHRASES = ("info", "infO", "inFo", "inFO", "iNfo", "iNfO", "iNFo", "iNFO")
 LATENCY_P99_MS = 200.0  # the performance target
-_SELECTED_LINE = re.compile(r"log: \d[\d ]*\d lines.* e pin (\S+)")  # in a log of at least ten lines
+_SELECTED_LINE = re.compile(r"^▸.(\d+:\d\d\.\d\d .*)")
 
 
 class TeamResults(NamedTuple):
@@ -101,19 +101,20 @@ class _Responder:
             await self._changed.wait()
 
     async def investigate(self) -> None:
-        """Wait for the second batch, and then repeat a sequence of keys until the drill ends."""
-        await self.wait_until(lambda: self.shows("batch 2 of"))
+        """Wait for the first result, and then repeat a sequence of keys until the drill ends."""
+        await self.wait_until(lambda: self.shows("✓ no impact") or self.shows("paged") or self.shows("PAGED"))
         while not self.has_ended:
-            await self._press_for("/", "Search all batches")
+            await self._press_for("/", "Search all logs")
             for length in range(1, len(self._phrase) + 1):
                 await self._press_for(self._phrase[length - 1], f" /{self._phrase[:length]}")
             await self._press_for("enter", f"matching {self._phrase}")
             await self._press_for("z", "all panes")
-            await self._press_for("z", "╭─ METRICS")
+            await self._press_for("z", "─ METRICS")
             for key, title in (("d", "╭─ ROOT CAUSE"), ("m", "╭─ MITIGATIONS"), ("t", "╭─ TEAM ─")):
                 await self._press_for(key, title)
-                await self._press_for("escape", "╭─ METRICS")
+                await self._press_for("escape", "─ METRICS")
             await self._press("escape", lambda: not self.shows("matching"))
+            await self._press_for("l", "esc back")
             for _ in range(SCROLLED_LINES):
                 await self._select_previous_line()
             if not self.has_ended:  # follow the newest batch again, which may have no visible effect to time
@@ -122,11 +123,13 @@ class _Responder:
     async def _select_previous_line(self) -> None:
         """Press the up key to select the previous log line."""
         # In a very short log, the selection may already be at the start, where the key has no effect to time.
-        if before := self._find_selected_line():
+        is_long = any(re.search(r"LOG  \d[\d ]*\d lines", line) for line in self._lines.values())
+        if is_long and (before := self._find_selected_line()):
             await self._press("up", lambda: self._find_selected_line() != before)
 
     def _find_selected_line(self) -> str:
-        return next((match[1] for line in self._lines.values() if (match := _SELECTED_LINE.search(line))), "")
+        matches = ((y, _SELECTED_LINE.search(line)) for y, line in self._lines.items())
+        return next((f"{y} {match[1]}" for y, match in matches if match), "")
 
     async def _press_for(self, key: str, text: str) -> None:
         await self._press(key, lambda: self.shows(text))

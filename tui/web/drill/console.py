@@ -25,9 +25,9 @@ from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.drill.engine.host_access import OPERATOR_ONLY
 from scenarios.drill.engine.team import Member, Role
+from tui.modes.drill.layout import PaneBox
 from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.shell import reducer as r
-from tui.modes.drill.layout import PaneBox
 from tui.shell.controller import Click, Context
 from tui.shell.footer import action_at
 from tui.shell.keyboard import Keyboard

@@ -76,3 +76,11 @@ def test_signals_come_from_the_totals_of_the_clients():
     observer.update(after(2, 130, 10, p99_ms=0))
     signals = [(signal.value, signal.samples) for signal in observer.snapshot().signals]
     assert signals == [(20, (30, 10)), (25, (0, 100)), (40, (40, None))]
+
+
+def test_silence_of_a_hung_node_continues_across_batches():
+    view = healthy()
+    observer = LabObserver()
+    observer.begin(replace(view, now_us=view.now_us + 75 * SECOND))
+    observer.update(replace(view, now_us=view.nodes["n2"].state.at_us + 80 * SECOND))
+    assert next(each.longest_gap_s for each in observer.snapshot().processes if each.name == "n2") == 80

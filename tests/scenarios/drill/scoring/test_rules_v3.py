@@ -205,6 +205,11 @@ def test_other_updates_are_not_taken_for_an_all_clear(text):
             ["at 12 answer batch 3", "at 12 answer since 0:45", "at 12 answer 35s"],
             ["at 12 answer batch 2", "at 12 answer batch 4", "at 12 answer 0:20", "at 32 answer 1:10"],
         ),
+        (
+            Topic.SINCE,
+            ["at 12 answer about 45 seconds", "at 12 answer about 15 seconds", "at 12 answer 15 s ago"],
+            ["at 12 answer 45 seconds ago", "at 12 answer 15 s", "at 12 answer 3 minutes"],
+        ),
     ],
 )
 def test_answers_are_checked_against_the_batches(topic, right, wrong):

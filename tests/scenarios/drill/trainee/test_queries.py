@@ -94,7 +94,7 @@ def test_records_show_drill_time_even_before_the_workload_starts(tmp_path: Path)
         write_lines(root / "phases.jsonl", phases)
         seen = replace(observe_run(root, CARD), setup_s=60.0)
         assert (seen.began_ns, seen.lines[0].text) == (0, "charged")
-        assert look("log payd", seen)[0].split()[1] == ("61.00" if phases else "60.00")
+        assert look("log payd", seen)[0].split()[1] == ("1:01.00" if phases else "1:00.00")
 
 
 def test_difference_between_long_texts_is_always_shown(tmp_path: Path) -> None:
@@ -117,18 +117,18 @@ def test_paused_process_is_listed_without_output(batch: BatchObservation) -> Non
 
 def test_records_are_found_by_text_and_by_process(batch: BatchObservation) -> None:
     assert look("find ORDER-1", batch) == [
-        "1:history/w1:1 4.00 s INFO worker[w1] request sent f=charge cents=5 order=order-1 req=w1-0001",
-        "matches: 1 in batch 1",
+        "1:history/w1:1 0:04.00 INFO worker[w1] request sent f=charge cents=5 order=order-1 req=w1-0001",
+        "matches: 1, the first at 0:04",
     ]
-    assert look("find order", batch)[-1] == "matches: 2 in batch 1"
+    assert look("find order", batch)[-1] == "matches: 2, the first at 0:03"
     assert len(look("log payd", batch)) == 1
     assert look("log w1 refund", batch) == ["no lines match 'refund'"]
 
 
 def test_find_searches_every_batch(batch: BatchObservation) -> None:
     found = look("find order-2", batch, BatchObservation(setup_s=20.0), replace(batch, setup_s=40.0))
-    assert [line.split()[:2] for line in found[:-1]] == [["1:ledger/payd:1", "3.00"], ["3:ledger/payd:1", "43.00"]]
-    assert found[-1] == "matches: 1 in batch 1, 1 in batch 3"
+    assert [line.split()[:2] for line in found[:-1]] == [["1:ledger/payd:1", "0:03.00"], ["3:ledger/payd:1", "0:43.00"]]
+    assert found[-1] == "matches: 2, the first at 0:03"
 
 
 def test_displayed_reference_pins_the_line(batch: BatchObservation) -> None:
@@ -148,7 +148,7 @@ def test_metrics_mark_deviations_from_the_baseline(batch: BatchObservation) -> N
     doubled = replace(batch, counts={"payd charged": 2})
     session.journal.add_batch(BatchResult(3, True, 40.0, 45.0, "FAIL", 1, {}, "/nowhere"), doubled)
     assert [" ".join(line.split()) for line in prompt.execute("metrics charged")] == [
-        "metric baseline batch 1 batch 2 batch 3",
+        "metric baseline 0:00 0:00 0:40",
         "payd charged 1 1 1 2 high",
     ]
     assert look("metrics") == ["no metrics yet"]
@@ -172,15 +172,15 @@ def test_actions_are_followed_by_the_next_step() -> None:
 def test_invalid_query_is_rejected(batch: BatchObservation) -> None:
     with pytest.raises(UsageError, match=r"'w9' .*payd, w1"):
         look("log w9", batch)
-    with pytest.raises(UsageError, match="no request batch has completed"):
+    with pytest.raises(UsageError, match="no results yet"):
         look("ps")
 
 
 def test_changes_are_listed_with_release_ids() -> None:
     changes = (Change(42.0, "release", "ttl_ms=2000"), Change(71.0, "trainee", "fencing=on (at once)"))
     assert [" ".join(line.split()) for line in format_changes(changes, PLAN)] == [
-        f"42 s release {PLAN.release_id('ttl_ms')} ttl_ms=2000",
-        "71 s you fencing=on (at once)",
+        f"0:42 release {PLAN.release_id('ttl_ms')} ttl_ms=2000",
+        "1:11 you fencing=on (at once)",
     ]
     assert look("changes") == ["no changes"]
 

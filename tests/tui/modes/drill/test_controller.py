@@ -30,8 +30,7 @@ from tests.tui.drill_views import (
 )
 from tests.tui.row_text import joined_text
 from tui.modes.drill.mode import DrillMode
-from tui.modes.drill.panes import log, status
-from tui.modes.drill.panes.rendering import selected_older_batch
+from tui.modes.drill.panes import grouped_log, log
 from tui.modes.drill.state import (
     CHANGES_PANE,
     CONSOLE_PANES,
@@ -176,7 +175,7 @@ def test_dialog_preselects_submitted_diagnosis() -> None:
 
 def test_escape_closes_dialog_and_restores_focus() -> None:
     driver = Driver(ACKNOWLEDGED)
-    driver.press("tab", "tab", "m", "down", "right", "escape")
+    driver.press("shift+tab", "m", "down", "right", "escape")
     assert driver.drill.commands == []
     assert (driver.state.dialog, driver.ui.pane) == ("", LOG_PANE)
 
@@ -208,7 +207,7 @@ def test_resolve_asks_for_confirmation() -> None:
     assert driver.drill.commands == []
     driver.press("enter")
     assert driver.drill.commands == ["resolve"]
-    assert driver.notices == ["resolve: pending: waiting for the current request batch to confirm recovery"]
+    assert driver.notices == ["resolve: pending: waiting for the current requests to confirm recovery"]
 
 
 def test_resolve_prompts_for_missing_summary() -> None:
@@ -275,7 +274,7 @@ def test_log_filters_while_typing_and_enter_follows_order() -> None:
     driver.press("slash", *"order-1003")
     assert driver.entries
     assert all("order-1003" in entry.line.text for entry in driver.entries)
-    driver.press("enter", "escape")
+    driver.press("enter", "escape", "l")
     assert (driver.ui.filter, driver.ui.pane) == ("", LOG_PANE)
     entry = next(entry for entry in driver.entries if "order-1005" in entry.line.text)
     driver.store.dispatch(r.StateChanged(replace(driver.state, selected_line_id=entry.reference)))
@@ -308,9 +307,11 @@ def test_pin_key_pins_and_unpins_the_selected_line() -> None:
     driver = Driver(ACKNOWLEDGED)
     driver.press("e")
     assert (driver.drill.commands, driver.ui.pane) == ([], LOG_PANE)
+    driver.press("e")  # opens the selected group
+    assert driver.drill.commands == []
     driver.press("e")
     reference = driver.selected.reference
-    driver.drill.on_change(replace(MITIGATED, pins={reference: ""}))
+    driver.drill.on_change(replace(driver.drill.view, pins={reference: ""}))
     driver.press("e")
     assert driver.drill.commands == [f"pin {reference}", f"unpin {reference}"]
 
@@ -346,7 +347,7 @@ def test_detail_is_requested_after_the_diagnosis_only_if_the_drill_asks_for_one(
 
 def test_event_that_the_newest_batch_lacks_leads_to_the_last_batch_with_it() -> None:
     driver = Driver(RECOVERED)
-    driver.press("tab")
+    driver.press("tab", "tab")
     driver.store.dispatch(r.StateChanged(replace(driver.state, selected_item="w1 request ok")))
     driver.press("enter")
     assert {entry.batch for entry in driver.entries} == {4}
@@ -360,11 +361,11 @@ def test_follow_needs_selected_line() -> None:
 
 def test_home_and_end_select_first_and_last_line() -> None:
     driver = Driver(ACKNOWLEDGED)
-    driver.press("tab", "tab", "home")
+    driver.press("l", "home")
     assert driver.selected == driver.entries[0]
     driver.press("down", "end")
     assert (driver.state.selected_line_id, driver.state.batch) == ("", 0), "it follows what is still written"
-    assert Driver(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
+    assert Driver(STARTING).press("l", "home", "end").pane == LOG_PANE, "before anything is written, too"
 
 
 def test_enter_on_process_filters_log() -> None:
@@ -380,7 +381,7 @@ def test_restart_needs_selected_process() -> None:
     driver.press("r")
     assert (driver.drill.commands, driver.ui.pane) == ([], PROCESSES_PANE)
     driver.press("down", "r")
-    assert driver.drill.commands == [f"restart {MITIGATED.batches[-1].observation.processes[1].name}"]
+    assert driver.drill.commands == ["restart w2"]
 
 
 def test_earlier_batch_can_be_opened_and_left() -> None:
@@ -394,18 +395,25 @@ def test_earlier_batch_can_be_opened_and_left() -> None:
 
 def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None:
     driver = Driver(ACKNOWLEDGED)
-    driver.press("tab", "tab", "up", "enter")
+    driver.press("l", "up", "enter")
     assert (driver.state.batch, driver.ui.filter) == (3, "order-1003")
     driver.drill.on_change(MITIGATED)
-    assert selected_older_batch(driver.store.mode_view(DrillView), driver.ui) == 3
-    assert "esc all lines" in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 120, 1))
-    driver.press("tab", "tab")
-    assert "esc batch 5" in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 120, 1))
-    driver.press("escape")
-    assert (selected_older_batch(driver.store.mode_view(DrillView), driver.ui), driver.ui.filter) == (
-        None,
-        "order-1003",
-    )
+    assert "from 0:40 to 1:00 matching order-1003" in log_text(driver)
+    driver.press("tab", "tab", "escape")
+    assert "since 1:20 matching order-1003" in log_text(driver)
+
+
+def log_text(driver: Driver) -> str:
+    return joined_text(log.rows(driver.store.mode_view(DrillView), driver.ui, 120, 20))
+
+
+def test_every_group_opens_its_lines_and_escape_returns() -> None:
+    driver = Driver(MITIGATED)
+    for index, group in enumerate(grouped_log.list_groups(MITIGATED)):
+        driver.press("l", "escape", *["down"] * index, "enter")
+        assert sum(entry.line.pattern == group.pattern for entry in driver.entries) >= group.count > 1
+        driver.press("escape")
+        assert f"×{group.count} " in log_text(driver)
 
 
 def test_scrolling_stops_at_end_of_text() -> None:
@@ -423,14 +431,6 @@ def test_action_result_is_shown_as_notice() -> None:
     index = next(i for i, setting in enumerate(ACKNOWLEDGED.settings) if setting.name == "watchdog")
     driver.press("m", *["down"] * index, "right", "enter")
     assert driver.notices == ["mitigate watchdog on: applies from the next batch"]
-
-
-def test_status_line_hides_console_keys_while_dialog_is_open() -> None:
-    driver = Driver(ACKNOWLEDGED)
-    driver.press("tab", "tab", "up", "enter")
-    assert "esc" in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 80, 1))
-    driver.press("m")
-    assert "esc" not in joined_text(status.rows(driver.store.mode_view(DrillView), driver.ui, 80, 1))
 
 
 def test_older_changes_and_alerts_are_reachable() -> None:
@@ -509,7 +509,7 @@ def test_drill_keys_are_unambiguous_and_cannot_open_incident_list() -> None:
 def test_selected_batch_stays_when_next_batch_starts() -> None:
     """The log is reloaded from the batch's files. Escape returns to the newest batch."""
     driver = Driver(ACKNOWLEDGED)
-    driver.press("tab", "tab", "up")
+    driver.press("l", "up")
     assert driver.state.batch == 3
     older = tuple(replace(batch, observation=replace(batch.observation, lines=())) for batch in ACKNOWLEDGED.batches)
     driver.drill.on_change(replace(ACKNOWLEDGED, batches=(*older, MITIGATED.batches[-1])))
@@ -522,7 +522,7 @@ def test_selected_batch_stays_when_next_batch_starts() -> None:
 
 def test_selection_follows_metric_when_order_changes() -> None:
     driver = Driver(QUIET)
-    driver.press("tab", "down", "down")
+    driver.press("tab", "tab", "down", "down")
     name = driver.state.selected_item
     driver.drill.on_change(ACKNOWLEDGED)
     assert driver.state.selected_item == name

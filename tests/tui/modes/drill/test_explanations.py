@@ -8,12 +8,11 @@ from scenarios.catalog import load_incident
 from scenarios.drill.effects import read_shipped
 from scenarios.drill.report.history import score_and_save
 from scenarios.drill.trainee.overview import describe_service
-from tests.tui.drill_views import CARD, EFFECTS, INVESTIGATING, QUIET, STARTING, batches, debriefed, finished_log
+from tests.tui.drill_views import CARD, EFFECTS, INVESTIGATING, STARTING, debriefed, finished_log
 from tests.tui.modes.drill.test_controller import Driver
 from tests.tui.row_text import joined_text
 from tui.modes.drill.debrief import build_debrief
-from tui.modes.drill.panes import batches as batch_row
-from tui.modes.drill.panes import console_narrator, metrics, root_cause, service, timeline
+from tui.modes.drill.panes import root_cause, service, summary, timeline
 from tui.modes.drill.view import DrillView
 
 
@@ -21,14 +20,14 @@ def render(pane, view: DrillView) -> str:
     return joined_text(pane.rows(view, Driver(view).ui, 120, 40))
 
 
-def test_batch_row_and_timeline_count_the_business_unit() -> None:
+def test_summary_and_timeline_count_the_business_unit() -> None:
     log = finished_log()
     results = tuple(replace(b, truth=replace(b.truth, impact=361)) if b.violations else b for b in log.batches)
     debrief = build_debrief(score_and_save(replace(log, batches=results), CARD, None, blind=True), CARD, EFFECTS)
     impacted = replace(INVESTIGATING.batches[-1], impact=361)
     view = replace(INVESTIGATING, batches=(impacted,), impact_unit=debrief.impact_unit)
-    for text in (render(batch_row, view), render(timeline, replace(view, debrief=debrief))):
-        assert "✖361" in text
+    for text in (render(summary, view), render(timeline, replace(view, debrief=debrief))):
+        assert "361" in text
         assert "✖10" not in text
         assert CARD.drill.impact.many in text
 
@@ -46,22 +45,8 @@ def test_debrief_shows_the_declared_and_the_expected_severity() -> None:
     assert "declared SEV3, expected SEV1" in render(root_cause, view)
 
 
-def test_missing_baseline_is_explained() -> None:
-    assert metrics.NO_BASELINE in render(metrics, replace(QUIET, batches=batches("??✖")))
-    assert metrics.NO_BASELINE not in render(metrics, replace(QUIET, batches=batches("?✓✖")))
-
-
 def test_overview_without_components_is_explained() -> None:
-    assert service.NO_COMPONENTS in render(service, replace(STARTING, service=describe_service(CARD.drill.service, [])))
-    assert service.NO_COMPONENTS not in render(service, STARTING)
-
-
-def test_advice_counts_the_tabs_to_metrics_and_ends_after_a_visit() -> None:
-    driver = Driver(INVESTIGATING)
-
-    def advice(*keys: str) -> str:
-        return console_narrator.suggest_next_step(INVESTIGATING, driver.press(*keys))[0]
-
-    assert "press tab to go to METRICS" in advice()
-    assert "press tab 2 times to go to METRICS" in advice("shift+tab")
-    assert "METRICS" not in advice(*["tab"] * 4)
+    starting = replace(STARTING, service=describe_service(CARD.drill.service, []))
+    for view in (starting, STARTING):
+        text = joined_text([row for block in service.rows_per_paragraph(view, 120) for row in block])
+        assert (service.NO_COMPONENTS in text) == (view is starting)

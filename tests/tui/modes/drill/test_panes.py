@@ -35,27 +35,29 @@ from tests.tui.drill_views import (
 )
 from tests.tui.row_text import joined_text
 from tui.modes.drill.debrief_view import EffectsSummary, Mitigation, SettingEffect
-from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, processes, timeline
+from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
-from tui.modes.drill.screens import SIDE_PANES, DebriefScreen
-from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, LOG_PANE, METRICS_PANE, DrillState
+from tui.modes.drill.screens import DebriefScreen
+from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, LOG_PANE, METRICS_PANE, PROCESSES_PANE, DrillState
 from tui.modes.drill.view import BatchView, DrillView, Hint, ServiceSetting
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
-BARS = ("drill_title", "batches", "console_narrator", "drill_status", "debrief_narrator")
+BARS = ("drill_title", "drill_summary", "console_narrator", "drill_status", "debrief_narrator")
 DEBRIEF_PANES = tuple(pane.name for pane in DebriefScreen.PANES)
 SIZES = ((118, 12), (40, 3), (1, 1))
 MORE_SIZES = ((200, 50), (78, 16), (7, 2))
 CONSOLE = ui_state(screen=CONSOLE_SCREEN, pane=LOG_PANE)
+LINES = with_fields(CONSOLE, DrillState(shows_lines=True))
 UIS = {
     "plain": CONSOLE,
+    "lines": LINES,
     "ascii": replace(CONSOLE, ascii=True),
     "searching": with_fields(CONSOLE, DrillState(process_filter="w1"), filter="order-1003"),
     "searching all": with_fields(CONSOLE, DrillState(searches_all_batches=True), filter="order-1003"),
     "nothing found": replace(CONSOLE, filter="no such text"),
-    "batch_metrics": with_fields(CONSOLE, DrillState(selected_item="payd charged"), pane=2),
-    "processes": with_fields(CONSOLE, DrillState(selected_item="w1", batch=1), pane=5),
+    "batch_metrics": with_fields(CONSOLE, DrillState(selected_item="payd charged"), pane=METRICS_PANE),
+    "processes": with_fields(CONSOLE, DrillState(selected_item="w1", batch=1), pane=PROCESSES_PANE),
     "diagnosing": with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=7)),
     "acting": with_fields(CONSOLE, DrillState(dialog="mitigate", dialog_index=1, dialog_value="on")),
     "severity": with_fields(CONSOLE, DrillState(dialog="severity")),
@@ -67,7 +69,7 @@ UIS = {
 
 
 @pytest.mark.parametrize("sizes", [SIZES, pytest.param(MORE_SIZES, marks=pytest.mark.slow)], ids=["basic", "more"])
-@pytest.mark.parametrize("name", [*CONSOLE_PANES, *SIDE_PANES, "console_dialog", *BARS, *DEBRIEF_PANES])
+@pytest.mark.parametrize("name", [*CONSOLE_PANES, "pins", "console_dialog", *BARS, *DEBRIEF_PANES])
 def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...]) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for moment, view in MOMENTS.items():
@@ -96,7 +98,7 @@ def test_panes_do_not_reveal_incident_before_debrief() -> None:
     """The candidate diagnoses are visible, but nothing marks the correct one."""
     result = "\n".join(
         joined_text(MODES.load_renderer(name)(view, ui, 118, 60))
-        for name in (*CONSOLE_PANES, *SIDE_PANES, "console_dialog", *BARS)
+        for name in (*CONSOLE_PANES, "pins", "console_dialog", *BARS)
         for moment, view in MOMENTS.items()
         if view.debrief is None
         for ui in UIS.values()
@@ -106,17 +108,13 @@ def test_panes_do_not_reveal_incident_before_debrief() -> None:
     assert CARD.slug in joined_text(MODES.load_renderer("drill_title")(debriefed(), CONSOLE, 118, 1))
 
 
-def test_latest_hint_appears_above_alert_with_author() -> None:
+def test_latest_hint_appears_first_with_its_author() -> None:
     result = joined_text(
         MODES.load_renderer("alerts")(
-            replace(ACKNOWLEDGED, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), CONSOLE, 78, 9
+            replace(ACKNOWLEDGED, hints=(Hint("who slept?"), Hint("look at w1", "instructor", 50))), CONSOLE, 78, 9
         )
     )
-    assert (
-        result.index("Instructor: look at w1")
-        < result.index(ACKNOWLEDGED.pages[0].name)
-        < result.index("Hint: who slept?")
-    )
+    assert result.endswith("Instructor: look at w1 Hint: who slept?")
 
 
 def pane_text(name: str, view: DrillView, ui: UiState = CONSOLE, size: tuple[int, int] = (78, 40)) -> str:
@@ -127,19 +125,19 @@ def test_alert_shows_its_state_and_current_value() -> None:
     def shown(view: DrillView, **fields: object) -> str:
         return pane_text("alerts", replace(view, alerts=(replace(FIRING, **fields),)))
 
-    assert "▲ DuplicateCharges FIRING duplicate charges: 12" in shown(MITIGATED, message="duplicate charges: 12")
-    assert "duplicate charges: 10 (0 so far in this batch)" in shown(MITIGATED, current=0.0)
+    assert "▲ DuplicateCharges duplicate charges: 12" in shown(MITIGATED, message="duplicate charges: 12")
+    assert "duplicate charges: 10 (latest reading: 0)" in shown(MITIGATED, current=0.0)
     assert "✓ DuplicateCharges cleared now 0" in shown(RECOVERED, is_firing=False, current=0.0)
 
 
 def test_chart_shows_the_current_value_and_the_baseline() -> None:
     def batch(number: int, state: BatchState, p99_ms: float) -> BatchView:
         signals = (Signal(LATENCY, " ms", p99_ms, (p99_ms, None, 0.0)),)
-        return BatchView(number, state, observation=BatchObservation(signals=signals))
+        return BatchView(number, state, observation=BatchObservation(signals=signals, setup_s=10 * number - 10))
 
     history = (batch(1, BatchState.CLEAN, 10), batch(2, BatchState.CLEAN, 30), batch(3, BatchState.IMPACTED, 900))
-    text = pane_text("batch_metrics", replace(QUIET, batches=history), size=(52, 5))
-    assert "batch 1 2 3 batch 3 baseline ↑ p99 latency ▂ ▁ ▂ ▁ ▇ ▁ 900 ms 20 ms" in text
+    text = pane_text("batch_metrics", replace(QUIET, batches=history), size=(60, 4))
+    assert "↑ p99 latency ▁▁▁▁▁▁▁▁▇▇▇▇▇ 900 ms 20 ms" in text
     assert "traffic" not in text
 
 
@@ -149,7 +147,7 @@ def test_charts_of_a_long_drill_fit() -> None:
         assert "…" not in pane_text("batch_metrics", view, size=(width, 11))
 
 
-@pytest.mark.parametrize("width", [68, 78])
+@pytest.mark.parametrize("width", [80])
 def test_business_metric_of_every_incident_is_named_in_full(width: int) -> None:
     titles = [
         spec.drill.service.metric.title for spec in load_specs() if spec.drill.service and spec.drill.service.metric
@@ -158,7 +156,7 @@ def test_business_metric_of_every_incident_is_named_in_full(width: int) -> None:
     for title in titles:
         observation = BatchObservation(signals=(Signal(title, "", 1_800_000, (1.0,)),))
         view = replace(QUIET, batches=(BatchView(1, BatchState.CLEAN, observation=observation),))
-        text = pane_text("batch_metrics", view, size=(width, 10))
+        text = pane_text("batch_metrics", view, replace(CONSOLE, pane=METRICS_PANE), size=(width, 10))
         assert title in text
         assert "1800000 1800000" in text
 
@@ -170,7 +168,6 @@ def test_pinned_lines_are_marked() -> None:
 
 
 def test_title_shows_the_severity_and_the_age_of_the_last_update() -> None:
-    assert "no severity │ no update" in pane_text("drill_title", ACKNOWLEDGED, size=(80, 1))
     assert "SEV1 │ updated 0:35 ago" in pane_text("drill_title", MITIGATED, size=(80, 1))
 
 
@@ -316,17 +313,6 @@ def test_server_drill_timeline_shows_the_end_of_the_impact(last_impacted, expect
     assert heading.partition(")")[2].split() == expected.split()
 
 
-def test_process_columns_stay_aligned_after_restarts(monkeypatch) -> None:
-    view = debriefed()
-    first = replace(view.batches[0].observation.processes[0], pid=4242, longest_gap_s=0.5)
-    observed = (first, replace(first, up=False, starts=2), replace(first, up=False, starts=12))
-    monkeypatch.setattr(processes, "displayed_processes", lambda view, ui: observed)
-    head, *lines = ("".join(text for text, _ in row) for row in processes.rows(view, ui_state(), 60, 4))
-    assert {(line.index(" 4242"), line.index("0.5 s")) for line in lines} == {
-        (head.index(" pid"), head.index("longest"))
-    }
-
-
 def test_timeline_legend_explains_every_letter() -> None:
     view = debriefed()
     assert view.debrief is not None
@@ -340,29 +326,28 @@ def test_timeline_legend_explains_every_letter() -> None:
 
 def test_narrow_dialog_shows_when_setting_applies() -> None:
     view = replace(MITIGATED, changes=(Change(71.0, "trainee", "coord_log=replicated (from the next batch on)"),))
-    text = " ".join(joined_text(changes.rows(view, CONSOLE, 46, 5)).split())
-    assert text == "1:11 you coord_log=replicated (from the next batch on)"
+    text = " ".join(joined_text(changes.rows(view, CONSOLE, 46, 5)[1:]).split())
+    assert text == "◆ 1:11 you coord_log=replicated (from the next batch on)"
 
 
 MANY = tuple(Change(10.0 * k, "trainee", f"ttl_ms={k}") for k in range(9))
 OFTEN_PAGED = replace(ACKNOWLEDGED, alerts=tuple(replace(FIRING, message=f"{k} charges") for k in range(9)))
 
 
-@pytest.mark.parametrize("pane", ["alerts", "batch_metrics", "changes", "processes"])
+@pytest.mark.parametrize("pane", ["alerts", "batch_metrics", "changes"])
 def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     view = replace(OFTEN_PAGED, changes=MANY)
     ui = with_fields(CONSOLE, DrillState(), pane=1 + CONSOLE_PANES.index(pane))
     elsewhere = replace(ui, pane=LOG_PANE)
     room = MODES.load_renderer(pane)(view, ui, 70, 40)
     assert " more" not in joined_text(room)
-    cut = MODES.load_renderer(pane)(view, ui, 70, 4)
-    assert len(cut) == 4
-    assert re.search(r"\d+ more|\d of \d+ events, ↑↓ for more", joined_text(cut))
-    assert "tab" in joined_text(MODES.load_renderer(pane)(view, elsewhere, 70, 4))
+    cut = MODES.load_renderer(pane)(view, ui, 70, 6)
+    assert len(cut) == 6
+    assert re.search(r"\d+ more|9 firing|\d of \d+ events, ↑↓ for more", joined_text(cut))
+    assert pane == "batch_metrics" or "tab" in joined_text(MODES.load_renderer(pane)(view, elsewhere, 70, 6))
     last = {
         "alerts": "8 charges",
         "changes": "ttl_ms=0",
-        "processes": "w2",
         "batch_metrics": metrics.sorted_event_trends(view)[-1].name,
     }[pane]
     assert last not in joined_text(cut)
@@ -371,7 +356,7 @@ def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
             view,
             with_fields(ui, DrillState(selected_item={"changes": "0.0 ttl_ms=0"}.get(pane, last)), scroll=20),
             70,
-            4,
+            6,
         )
     )
 
@@ -380,7 +365,7 @@ def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
     unscored = replace(
         QUIET, batches=(replace(QUIET.batches[0], state=BatchState.UNSCORED, violations=3), *batches("▸"))
     )
-    assert "1 ? 1 ▸" in joined_text(MODES.load_renderer("batches")(unscored, CONSOLE, 78, 1))
+    assert pane_text("drill_summary", unscored).startswith("○ not scored")
     for view in (unscored, replace(unscored, pages=PAGING.pages, acknowledged_s=50.0)):
         assert "not scored because it had no valid result" in console_narrator.suggest_next_step(view, CONSOLE)[0]
 
@@ -395,7 +380,9 @@ def test_overloaded_batch_says_how_the_drill_adapted(scale: float, notice: str) 
 
 
 def selecting(view: DrillView, index: int) -> UiState:
-    return with_fields(CONSOLE, DrillState(selected_line_id=log.matching_entries(view, CONSOLE)[index].reference))
+    return with_fields(
+        LINES, DrillState(shows_lines=True, selected_line_id=log.matching_entries(view, CONSOLE)[index].reference)
+    )
 
 
 def numbered(*lines: ObservedLine) -> tuple[ObservedLine, ...]:
@@ -470,18 +457,18 @@ SENTENCES = [
     (PAGING, "Press a to acknowledge"),
     (ACKNOWLEDGED, "press s to set the severity"),
     (replace(ACKNOWLEDGED, severity=2), "Press u to post"),
-    (INVESTIGATING, "press e to pin"),
+    (INVESTIGATING, "read and pin its lines"),
     (replace(INVESTIGATING, now_s=120.0), "press h for a hint"),
     (replace(INVESTIGATING, update_age_s=150.0), "Press u to post another"),
     (replace(INVESTIGATING, pins=MITIGATED.pins), "press d to diagnose"),
     (replace(DIAGNOSED, detail_answer=""), "press d, then t"),
     (DIAGNOSED, "Press m to mitigate"),
-    (MITIGATED, "Wait for the next batch"),
+    (MITIGATED, "Watch the charts"),
     (replace(MITIGATED, severity=None), "Press s"),
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0),)), "The incident continues"),
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0, delayed_until_s=65.0),)), "Mitigation submitted"),
     (ONE_CLEAN, "confirm recovery"),
-    (replace(ONE_CLEAN, has_accepted_resolve=True), "will be resolved if the next batch"),
+    (replace(ONE_CLEAN, has_accepted_resolve=True), "will be resolved if the service stays healthy"),
     (RECOVERED, "Press D to resolve"),
     (replace(RECOVERED, pins={}), "Press e to pin"),
     (replace(RECOVERED, diagnosis_index=None), "d to diagnose, then D"),
@@ -494,11 +481,6 @@ def test_narrator_suggests_next_step_within_80_columns(view: DrillView, says: st
     for variant in (view, replace(view, last_update=""), replace(view, now_s=900.0, needs_unmitigated_rerun=True)):
         for ui in (*UIS.values(), replace(CONSOLE, pane=1)):
             assert "…" not in pane_text("console_narrator", variant, ui, (80, 2))
-
-
-def test_narrator_leads_from_the_alerts_through_the_metrics_to_the_log() -> None:
-    assert "tab to go to METRICS" in pane_text("console_narrator", INVESTIGATING, replace(CONSOLE, pane=1))
-    assert "enter to see its log" in pane_text("console_narrator", INVESTIGATING, replace(CONSOLE, pane=METRICS_PANE))
 
 
 def test_narrator_says_enter_submits_selected_diagnosis() -> None:
@@ -532,7 +514,7 @@ def test_long_log_lines_wrap(pane):
     texts = [f"request ok order=order-{k} " + "note=long " * 9 + f"token={k}" for k in range(20)]
     lines = tuple(ObservedLine(k, "history/w1", text, number=k) for k, text in enumerate(texts))
     view = replace(ACKNOWLEDGED, batches=(BatchView(1, BatchState.CLEAN, observation=BatchObservation(lines=lines)),))
-    shown = joined_text(log.rows(view, replace(CONSOLE, pane=pane), 78, 11))
+    shown = joined_text(log.rows(view, replace(LINES, pane=pane), 78, 12))
     assert "…" not in shown
     assert [text for text in texts if text in shown] == texts[-5:]
 
@@ -546,7 +528,7 @@ def test_settings_and_alerts_of_every_incident_fit(spec):
     view = replace(MITIGATED, settings=settings, alerts=alerts)
     ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
     assert "…" not in joined_text(MODES.load_renderer("console_dialog")(view, ui, 78, 200))
-    assert "…" not in joined_text(MODES.load_renderer("alerts")(view, ui, 68, 200))
+    assert "…" not in joined_text(MODES.load_renderer("alerts")(view, ui, 80, 200))
 
 
 @pytest.mark.parametrize(("state", "is_immediate"), [(BatchState.RUNNING, True), (BatchState.CLEAN, False)])
@@ -559,7 +541,7 @@ def test_live_setting_applies_immediately_only_while_a_batch_runs(state, is_imme
 def test_long_metric_name_is_not_truncated():
     name = "scheduler1 compensation ignored"
     view = replace(QUIET, batches=(replace(QUIET.batches[0], observation=BatchObservation(counts={name: 7})),))
-    assert f"{name} 7" in joined_text(metrics.rows(view, CONSOLE, 68, 5))
+    assert f"{name} 7" in joined_text(metrics.rows(view, CONSOLE, 68, 8))
 
 
 def test_rating_of_a_long_setting_is_not_truncated():

@@ -36,7 +36,7 @@ def publish(driver: Driver, view: DrillView) -> None:
     driver.drill.on_change(driver.drill.view)
 
 
-@pytest.mark.parametrize("keys", [SEARCH_KEYS, ("tab", "tab", "up", "down")], ids=["search", "last line"])
+@pytest.mark.parametrize("keys", [SEARCH_KEYS, ("l", "up", "down")], ids=["search", "last line"])
 def test_selection_stays_on_its_line_when_new_lines_arrive(keys: tuple[str, ...]) -> None:
     driver = Driver(running_view(20))
     driver.press(*keys)
@@ -85,7 +85,7 @@ def test_loaded_log_of_a_first_run_does_not_hide_the_rerun() -> None:
 
 def test_pin_key_first_stops_a_log_that_is_following_new_lines() -> None:
     driver = Driver(running_view(20))
-    driver.press("tab", "tab", "e")
+    driver.press("l", "e")
     selected = driver.selected
     assert not driver.drill.commands
     publish(driver, RUNNING)

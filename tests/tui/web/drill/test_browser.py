@@ -77,7 +77,7 @@ async def complete_drill(
     await wait_for_text(ann, HINT)
 
     await type_line(bob, "/", "lock lost")
-    await wait_for_text(bob, "e pin ")
+    await wait_for_text(bob, " lines matching lock lost")
     await press(bob, "e", "d")
     await wait_for_text(bob, "ROOT CAUSE")
     await bob.reload()
@@ -150,8 +150,8 @@ async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, dri
     drill.shared.instruct(INSTRUCTOR, f"hint {hint}", lambda result: None)
     await wait_for_text(page, "silences.")
     lines = await screen_lines(page)
-    first = next(y for y, line in enumerate(lines) if line.startswith("│ Instructor: Compare"))
-    last = next(y for y, line in enumerate(lines) if line.startswith("│") and "silences." in line)
+    first = next(y for y, line in enumerate(lines) if line.startswith(" Instructor: Compare"))
+    last = next(y for y, line in enumerate(lines) if line.startswith("  ") and "silences." in line)
     assert last > first
     await page.mouse.move(*await cell_position(page, lines[first].index("Compare"), first))
     await page.mouse.down()
@@ -175,12 +175,12 @@ async def test_second_device_keeps_its_own_size(browser: Browser, drill: Stepped
     laptop = await join_paged_drill(browser, drill, 1280)
     before = len(await screen_lines(laptop))
     phone = await browser.open(drill.url(BOB), width=390, height=500)
-    await wait_for_text(phone, "tab next pane")
+    await wait_for_text(phone, "ALERTS")
     await press(phone, "a")
     await wait_for_text(laptop, "Bob ack")
     lines = await screen_lines(laptop)
     assert len(lines) == before > len(await screen_lines(phone))
-    assert "PROCESSES" in "".join(lines)
+    assert "payment-worker" in "".join(lines)
 
 
 @pytest.mark.exhaustive
@@ -240,7 +240,7 @@ async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: Ste
         assert box["width"] / max(map(len, await screen_lines(phone))) >= 7
     await phone.get_by_role("button", name="type").tap()
     await press(phone, "a")
-    await wait_for_text(phone, "acked after")
+    await wait_for_text(phone, "✓ ack")
     await drill.run_to_debrief()
     await wait_for_text(phone, "Same cause: recovery never →")
     await phone.get_by_role("button", name="tab").tap()

@@ -41,13 +41,13 @@ ALL_KEYS = sorted(
 # What each role may change. The lists are written out, so that a change of the product's own lists fails a test.
 RESPONDER_EFFECTS = {"take", "pin", "unpin", "diagnose", "detail", "note", "hint", "set", "restart"}
 EFFECTS = {
-    ANN: RESPONDER_EFFECTS | {"severity", "update", "over"},
+    ANN: RESPONDER_EFFECTS | {"severity", "update", "answer", "over"},
     BOB: RESPONDER_EFFECTS,
     INSTRUCTOR: {"instructor hint", "instructor note", "inject", "pause"},
     OBSERVER: set(),
 }
 # Keys that lead to each kind of screen or dialog. Those of other roles do nothing.
-STARTING_POINTS = ("", "c tab tab up", "c d", "c m", "c s", "c p", "c o", "c D", "t", "?", "1")
+STARTING_POINTS = ("", "c l up", "c d", "c m", "c s", "c p", "c o", "c D", "t", "?", "1")
 EACH_MEMBER = pytest.mark.parametrize("member", MEMBERS, ids=lambda member: member.role)
 _HOST_EVENTS = ("subprocess.", "os.system", "os.exec", "os.fork", "os.posix_spawn", "os.kill", "os.mkdir", "os.remove")
 _host_access: list[list[str]] = []  # an audit hook cannot be removed, so it records only while this has an entry

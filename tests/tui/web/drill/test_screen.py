@@ -8,8 +8,8 @@ from rich.cells import cell_len
 from scenarios.drill.engine.team import Member, Role
 from tests.tui.web.drill.consoles import open_console, press, text_of
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDrill
-from tui.modes.drill.screens import ConsoleScreen, DebriefScreen
-from tui.modes.drill.state import LOG_PANE, METRICS_PANE, PROCESSES_PANE
+from tui.modes.drill.screens import DebriefScreen
+from tui.modes.drill.state import LOG_PANE, METRICS_PANE
 from tui.shell.theming import load_styles
 from tui.state import Row
 from tui.web.drill.console import BrowserConsole
@@ -64,7 +64,7 @@ async def test_watched_screen_fits_above_the_instructors_prompt(drill: SteppedDr
 async def test_browser_has_every_pane_of_the_terminal(drill: SteppedDrill) -> None:
     await drill.run_to_page()
     console = open_console(drill, ANN)
-    assert all(f"╭─ {pane.title} " in text_of(console) for pane in ConsoleScreen.PANES)
+    assert all(text in text_of(console) for text in ("ALERTS", "payment-worker", "METRICS", "CHANGES", "LOG", "▸ ack"))
     await drill.run_to_debrief()
     assert all(f"╭─ {pane.title} " in text_of(console) for pane in DebriefScreen.PANES)
 
@@ -83,11 +83,11 @@ async def test_click_focuses_a_pane(drill: SteppedDrill) -> None:
         (("d",), "D   "),
         (("s",), "SEV3"),
         (("m",), "ttl_ms"),
-        (("tab",) * (LOG_PANE - 1), "order=order-1008"),
+        (("l",), "order=order-1008"),
+        (("tab",) * (LOG_PANE - 1), "all locks acquired"),
         (("tab",) * (METRICS_PANE - 1), "w1 "),
-        (("tab",) * (PROCESSES_PANE - 1), "w2  "),
     ],
-    ids=["diagnosis", "severity", "setting", "log line", "event", "process"],
+    ids=["diagnosis", "severity", "setting", "log line", "group", "event"],
 )
 async def test_click_selects_the_row(drill: SteppedDrill, size: tuple[int, int], keys: tuple, text: str) -> None:
     await drill.run_to_page()
@@ -104,6 +104,15 @@ async def test_click_selects_the_row(drill: SteppedDrill, size: tuple[int, int],
     clicked = lines[line][:column].rpartition("│")[2][1:] + text
     console.click(column, line)
     assert f"▸{clicked}" in text_of(console)
+
+
+async def test_click_selects_a_card(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    console = open_console(drill, ANN)
+    press(console, "a", "tab")
+    line, row = next((y, row) for y, row in enumerate(text_of(console).splitlines()) if "payment-api" in row)
+    console.click(row.index("payment-api"), line)
+    assert "payd is up, pid" in text_of(console)
 
 
 @pytest.mark.parametrize("width", [80, 101, 141])

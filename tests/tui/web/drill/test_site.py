@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -57,10 +58,10 @@ async def test_consoles_are_separate_and_actions_are_shared(drill: SteppedDrill)
         for client, phrase in ((ann, "charged"), (bob, "lock lost"), (observer, "order-1003")):
             await client.wait_for_text("Bob  fencing: off → on")  # in CHANGES
             await client.wait_for_text("Bob mitigate fencing=on")
-            await client.wait_for_text(f"matching {phrase}: ")
+            await client.wait_for_text(f"matching {phrase} ")
             await client.wait_until(lambda: "searching" not in client.text)  # noqa: B023
             await client.send("key", key="home")
-            await client.wait_for_text("#1 ")  # a match in the first batch, from this console's own search
+            await client.wait_until(lambda: re.search(r"▸.0:0\d\.\d\d ", client.text))  # noqa: B023 - in the first batch
 
 
 async def test_reconnecting_keeps_the_console_and_the_typed_text(drill: SteppedDrill) -> None:

@@ -11,6 +11,7 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
 TITLE = "ALERTS"
+KEY_HINT_WIDTH = len(" tab 2 firing ─")
 HINT_READING_S = 45.0  # for this long, a hint takes rows from the other panes
 
 
@@ -43,9 +44,13 @@ def _lay_out(view: DrillView, width: int) -> tuple[Row, list[Row]]:
         headline = ((f"✓ {count(len(alerts), 'alert')} cleared", "good"),)
         body = [*chain(*(_alert_rows(alert, width) for alert in alerts))]
     else:
+        room = heading_room(TITLE, width) - KEY_HINT_WIDTH * (len(alerts) > 1)
         headline = ((f"▲ {alerts[0].name}", "bad"), (f"  {alerts[0].describe()}", "text"))
-        is_complete = width_of(headline) <= heading_room(TITLE, width)
-        body = [*chain(*(_alert_rows(alert, width) for alert in alerts[is_complete:]))]
+        if width_of(headline) <= room:
+            del alerts[0]
+        else:  # the message ends with the measurement, so the name gives way
+            headline = ((f"▲ {alerts[0].message}", "bad"),)
+        body = [*chain(*(_alert_rows(alert, width) for alert in alerts))]
     return headline, [*_message_rows(view, width), *body, *older_hints]
 
 

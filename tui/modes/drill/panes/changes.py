@@ -91,7 +91,9 @@ def _change_rows(
     view: DrillView, index: int, mark: Mark, width: int, rows_max: int = CHANGE_ROWS_MAX, *, is_selected: bool = False
 ) -> list[Row]:
     change = view.changes[index]
-    author = {"release": view.release_ids.get(change.text, "release"), "ops": ""}.get(change.author, change.author_label)
+    author = {"release": view.release_ids.get(change.text, "release"), "ops": ""}.get(
+        change.author, change.author_label
+    )
     lead: Row = (
         ("▸", "cursor") if is_selected else (" ", ""),
         (mark.text, mark.style),

@@ -11,7 +11,7 @@ from tui.widgets.drawing.spans import width_of
 
 
 def render_checklist(view: DrillView, width: int) -> Row:
-    """Render the steps in their usual order. A narrow row omits the first steps that are done."""
+    """Render the steps in their usual order. A narrow row omits the first steps that are done, then the last ones."""
     has_detail = bool(view.detail_answer or not view.detail_question)
     steps = {
         "ack": view.acknowledged_s is not None,
@@ -28,7 +28,7 @@ def render_checklist(view: DrillView, width: int) -> Row:
         (f" ✓ {name}", "good") if is_done else (f" ▸ {name}", "key") if name == following else (f" ○ {name}", "dim")
         for name, is_done in steps.items()
     ]
-    while width_of(spans) > width and spans[0][1] == "good" and len(spans) > 1:
-        del spans[0]
+    while width_of(spans) > width and len(spans) > 1:
+        del spans[0 if spans[0][1] == "good" else -1]
     gap = " " * min(2, max(0, (width - width_of(spans)) // len(spans)))
     return tuple((text + gap, style) for text, style in spans)

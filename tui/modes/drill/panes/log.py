@@ -1,6 +1,6 @@
 """Draws the LOG pane of the on-call console, which merges the logs of all processes and can filter them.
 
-The pane shows groups of repeated lines (`grouped_log`), the log of one batch, or the results of a search in all batches.
+The pane shows groups of repeated lines (`grouped_log`), the log of one batch, or the results of a search.
 
 A log line's *origin* is its service and process, such as `payment-worker[w1]`. Its *reference* identifies it by batch,
 file and line number, such as `4:ledger/payd:12`. A long *line* wraps over several screen *rows*.
@@ -22,7 +22,13 @@ from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes import grouped_log
-from tui.modes.drill.panes.rendering import LEVEL_STYLES, is_focused, is_log_grouped, is_searching_all_batches, render_heading
+from tui.modes.drill.panes.rendering import (
+    LEVEL_STYLES,
+    is_focused,
+    is_log_grouped,
+    is_searching_all_batches,
+    render_heading,
+)
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, UiState
@@ -172,7 +178,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading, and as many groups or complete log lines around the selection as fit."""
     lines = [row for _, row in _lay_out(view, ui, width, height - 1)] or [((_explain_empty_log(view, ui), "dim"),)]
     if is_log_grouped(ui):
-        text: Row = ((count(len(grouped_log.list_groups(view)), "kind of line", "kinds of lines"), "dim"),)
+        kinds = len(grouped_log.list_groups(view))
+        text: Row = ((count(kinds, "kind of line", "kinds of lines"), "dim"),) if kinds else ()
         hint: Row = (("l ", "key"), ("all lines", "dim"))
     else:
         text, hint = _describe_lines(view, ui), (("esc ", "key"), ("back", "dim"))
@@ -194,7 +201,11 @@ def _describe_lines(view: DrillView, ui: UiState) -> Row:
         if later := [each for each in view.batches if each.began_s > batch.began_s and state.batch]:
             period = f" from {format_minutes(batch.began_s)} to {format_minutes(later[0].began_s)}", "warn"
     filters = ((" of ", state.process_filter), (" matching ", ui.filter))
-    return (amount, "dim"), period, *(span for word, text in filters if text for span in ((word, "dim"), (text, "accent")))
+    return (
+        (amount, "dim"),
+        period,
+        *(span for word, text in filters if text for span in ((word, "dim"), (text, "accent"))),
+    )
 
 
 def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
@@ -233,7 +244,7 @@ def _render_line_prefix(view: DrillView, entry: LogEntry, origin_width: int, *, 
     return (
         ("▸", "cursor") if is_selected else (" ", ""),
         ("★" if entry.reference in view.pins else " ", "accent"),
-        (f"{_format_timestamp(entry.at_s)} ", "dim"),
+        (f"{entry.timestamp} ", "dim"),
         (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
         (f"{line.origin:<{origin_width}} ", "accent+cursor" if is_selected else "accent"),
     )
@@ -267,12 +278,6 @@ def _wrap_fields(message: str, first_width: int, width: int) -> list[str]:
             else:
                 lines.append(piece)
     return lines
-
-
-def _format_timestamp(at_s: float) -> str:
-    """Format a time as `1:05.32`: the format of alerts and changes, plus hundredths."""
-    hundredths = max(0, int(at_s * 100))
-    return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
 
 
 def _explain_empty_log(view: DrillView, ui: UiState) -> str:

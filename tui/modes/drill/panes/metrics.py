@@ -86,14 +86,17 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
         return [render_heading(ui, PANE, "METRICS", width, (("none yet", "dim"),))]
     spare = height - 2 - EVENT_ROWS if has_focus or room >= 2 * len(shown) + EVENT_ROWS else room
     chart_height = min(CHART_ROWS_MAX, max(1, spare // len(shown)))
-    name_width = min(max(len("p99 latency"), *(len(each.name) for each in shown)), width // (2 if has_focus else 4))
+    name_width_max = max(len(IMPACT), width // (2 if has_focus else 4))
+    name_width = min(max(len(LATENCY), *(len(each.name) for each in shown)), name_width_max)
     left = name_width + 4
     end_s = max(AXIS_SPAN_MIN_S, AXIS_STEP_S * ceil(view.now_s / AXIS_STEP_S))
     axis = TimeAxis(0, end_s, max(1, width - left - 2 * VALUE_WIDTH - 1))
     rule = rule_style(ui, PANE)
     title: Row = (("─", rule), render_title(ui, PANE, "METRICS"))
     columns = (f"{'now':>{VALUE_WIDTH}}{'usual':>{VALUE_WIDTH}}", "dim")
-    lines: list[Row] = [(*title, ("─" * (left - 1 - width_of(title)), rule), (" ", ""), *draw_ruler(axis, rule), columns)]
+    lines: list[Row] = [
+        (*title, ("─" * (left - 1 - width_of(title)), rule), (" ", ""), *draw_ruler(axis, rule), columns)
+    ]
     for each in shown:
         *upper, bottom = draw_bars(each.samples, axis, chart_height, ascii=ui.ascii)
         style = "warn" if each.direction else "text"
@@ -131,9 +134,7 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     selected = selected_item_index(ui, [event.name for event in events])
     focused = is_focused(ui, PANE)
     shown = window_around(len(events), selected if focused else 0, height - 1)
-    head: list[Span] = [
-        (_count_label(len(shown), len(events), overflow_key(ui, PANE))[: name_cells - 3], "axis")
-    ]
+    head: list[Span] = [(_count_label(len(shown), len(events), overflow_key(ui, PANE))[: name_cells - 3], "axis")]
     for index, batch in enumerate(view.batches[first:]):
         pad(head, name_cells + index * COLUMN_WIDTH - 2)
         head.append((f"{format_minutes(batch.began_s):>5}", "axis"))

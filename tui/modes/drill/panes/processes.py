@@ -237,7 +237,7 @@ def _draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box, *, is_column: 
 
 
 def _flow(texts: Sequence[str], area: Box, *, is_column: bool) -> list[Box]:
-    """Place texts like the words of a paragraph, or with `is_column` one in each row. They may overflow at the bottom."""
+    """Place texts like the words of a paragraph, or with `is_column` one in each row. They may overflow."""
     places: list[Box] = []
     x, y = area.columns.start, area.rows.start
     for text in texts:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.debrief_view import DebriefedBatch
 from tui.modes.drill.state import CONSOLE_PANES, DEBRIEF_PANES, DrillState
-from tui.modes.drill.view import BatchView, DrillView
+from tui.modes.drill.view import BatchView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, width_of
 

@@ -26,7 +26,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         answers.insert(0, impact)
     elif impact and view.pages and all(style != "bad" for _, style in answers):
         answers.append(impact)
-    for answer in sorted(reversed(answers[1:]), key=lambda answer: answer[1] == "bad"):
+    if view.has_steady_traffic and (total := _count_impact(view)):
+        answers.append((f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text"))
+    for answer in sorted(answers[:0:-1], key=lambda answer: (answer[1] == "bad", answer[1] != "good")):
         if width_of(answers) + GAP_MIN * len(answers) > width:
             answers.remove(answer)
     gap = " " * min(GAP_MAX, max(GAP_MIN, (width - width_of(answers)) // (len(answers) + 1)))
@@ -54,6 +56,10 @@ def describe_impact(view: DrillView) -> Span | None:
     if not last.impact_count:
         return f"✖ no {view.impact_unit}, but other checks fail", "bad"
     return f"✖ {view.impact_unit}: {format_number(last.impact_count)} in {view.batch_interval_s:.0f} s", "bad"
+
+
+def _count_impact(view: DrillView) -> int:
+    return sum(batch.impact_count for batch in view.batches if batch.state == BatchState.IMPACTED)
 
 
 def _describe_requests(view: DrillView) -> Iterator[Span]:

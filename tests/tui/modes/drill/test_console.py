@@ -1,0 +1,159 @@
+"""The whole console of each kind of drill: complete at every size, and showing symptoms but no ground truth."""
+
+import re
+from types import SimpleNamespace
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.types import SECOND
+from cluster.telemetry.events import ProcessChanged
+from cluster.telemetry.fold import fold_all
+from scenarios.catalog import load_specs
+from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.lab.spec import describe_cluster
+from scenarios.drill.servers.application import Load, Request
+from scenarios.drill.servers.observer import ServerObserver
+from scenarios.drill.trainee.log_groups import group_lines
+from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change, ObservedProcess
+from scenarios.drill.trainee.trends import BatchState
+from scenarios.spec.drill import Component, ServiceOverview
+from tests.tui.builders import MODES, ui_state, with_fields
+from tests.tui.drill_views import MITIGATED, MOMENTS
+from tests.tui.row_text import joined_text
+from tests.tui.sample_views import healthy
+from tui.modes.drill.layout import arrange_console
+from tui.modes.drill.panes import processes
+from tui.modes.drill.panes.dialog import DIALOG_TITLES
+from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, PROCESSES_PANE, DrillState
+from tui.modes.drill.view import BatchView, DrillView, Page
+
+CONSOLE = ui_state(screen=CONSOLE_SCREEN)
+BAR_ROWS = 6
+
+
+def render(view, ui=CONSOLE, width=80, height=24):
+    """Return the text of each bar and visible pane."""
+    boxes = [box for band in arrange_console(view, ui, width, height - BAR_ROWS) for box in band]
+    sizes = {box.name: (box.content_width, box.content_height) for box in boxes}
+    sizes |= dict.fromkeys(("drill_title", "drill_summary", "console_narrator", "drill_status"), (width, 2))
+    return {name: joined_text(MODES.load_renderer(name)(view, ui, *size)) for name, size in sizes.items()}
+
+
+def to_batch(number, state, observation):
+    return BatchView(number, state, 0, observation.setup_s, observation, log_groups=group_lines(number, observation))
+
+
+@pytest.fixture
+def exhausted_pool(tmp_path):
+    """A server drill whose requests have failed since 1:00, and whose db2 is hung and has never logged."""
+    states = {"db1": ("up", "follower"), "db2": ("paused", "leader")}
+    lab = SimpleNamespace(
+        lab=SimpleNamespace(servers=[SimpleNamespace(name=name, node=name) for name in states]),
+        nodes={name: SimpleNamespace(process=state, pid=7, epoch=1) for name, (state, _) in states.items()},
+        traffic=SimpleNamespace(
+            counts=SimpleNamespace(nodes=[SimpleNamespace(node=n, role=r) for n, (_, r) in states.items()])
+        ),
+    )
+    observer = ServerObserver(tmp_path, pytest.fail)
+    batches = []
+    for number, state in enumerate([BatchState.CLEAN] * 3 + [BatchState.RUNNING], 1):
+        observer.begin_batch(20 * number - 19)
+        for second in range(20 * number - 19, 20 * number + 1):
+            error = "no free connection" * (second > 60)
+            observer.add_request(Request("write", second, second, second + 0.01, error))
+            observer._add_load(Load(attempts_per_s=1, in_use=1, queued=9 * bool(error), pool_size=1), second)
+        batches.append(to_batch(number, state, observer.snapshot(lab, 20 * number + 1)))
+    components = (
+        Component(name="app", processes=(), calls=("db",)),
+        Component(name="db", processes=tuple(states), role="PostgreSQL primary and standby"),
+    )
+    return DrillView(
+        service=ServiceOverview(name="Orders", components=components),
+        has_shell=True,
+        has_steady_traffic=True,
+        now_s=81,
+        batches=tuple(batches),
+        pages=(Page(64, "HighErrorRate", "3 of 3 requests failed"),),
+        alerts=(AlertState("HighErrorRate", True, "3 of 3 requests failed"),),
+        changes=tuple(Change(at_s, "ops", f"deploy {at_s}") for at_s in (14, 58, 75)),
+    )
+
+
+def test_server_drill_is_complete_at_80x24(exhausted_pool):
+    shown = render(exhausted_pool)
+    assert "✖ 100% of requests fail" in shown["drill_summary"]
+    assert "HighErrorRate 3 of 3 requests failed" in shown["alerts"]
+    assert re.search("app .* db2 .* db1 .* customers .* 100% fail .* PRIMARY .* replica", shown["processes"])
+    assert re.search("↑ errors ▁+▇+ 100% 0% .* changes 1 2 ▲ 3", shown["batch_metrics"])
+    assert "1 0:14 deploy 14 2 0:58 deploy 58 3 1:15 deploy 75" in shown["changes"]
+    assert re.search(r"×20 ERROR app write failed: no free connection .* since 1:01", shown["log"])
+    assert shown["drill_status"].startswith("▸ ack ○ severity")
+
+
+def test_final_checks_do_not_look_like_an_outage(exhausted_pool):
+    view = replace(exhausted_pool, batches=exhausted_pool.batches[:3], now_s=200, final_step="checking")
+    assert render(view)["drill_summary"].startswith("✓ no errors")
+
+
+def test_only_the_log_shows_the_pool_size_and_an_idle_server_is_not_accused(exhausted_pool):
+    shown = render(exhausted_pool, width=200, height=50)
+    assert [name for name, text in shown.items() if "1 of 1" in text] == ["log"]
+    assert "silent" not in shown["processes"]
+    assert "longest silence 80.0 s" in processes.describe_selected(
+        exhausted_pool, replace(CONSOLE, pane=PROCESSES_PANE)
+    )
+
+
+def test_paused_node_looks_like_any_node_that_has_stopped_reporting():
+    def render_after(view):
+        observer = LabObserver()
+        batches = []
+        for number, (state, seen) in enumerate(((BatchState.CLEAN, healthy()), (BatchState.RUNNING, view)), 1):
+            observer.begin(seen)
+            observer.update(seen)
+            batches.append(to_batch(number, state, observer.snapshot()))
+        drill = DrillView(service=describe_cluster(tuple(view.nodes)), has_steady_traffic=True, batches=tuple(batches))
+        return [render(drill, replace(CONSOLE, pane=pane), 200, 50) for pane in range(1, len(CONSOLE_PANES) + 1)]
+
+    view = healthy()
+    node = view.nodes["n2"]
+    silent = replace(node, state=replace(node.state, at_us=view.now_us - 80 * SECOND))
+    view = replace(view, nodes=view.nodes | {"n2": silent})
+    paused = fold_all(view, [ProcessChanged(view.now_us, "n2", "paused", node.pid, node.epoch, "injected")])
+    assert paused.nodes["n2"].process == "paused"
+    assert render_after(paused) == render_after(view)
+    assert "silent 80 s" in render_after(paused)[0]["processes"]
+
+
+@pytest.mark.exhaustive
+def test_no_screen_names_a_batch_or_a_line_id():
+    for view in (view for view in MOMENTS.values() if view.in_progress):
+        states = [DrillState(dialog=name) for name in DIALOG_TITLES] + [DrillState(batch=1), DrillState()]
+        for state in states:
+            for pane in range(1, 2 if state.dialog else len(CONSOLE_PANES) + 1):
+                text = " ".join(render(view, with_fields(CONSOLE, state, pane=pane), 200, 50).values())
+                assert not re.search(r"(?i)batch|\d:\w+/\w+:\d|✖\d", text), text
+
+
+@pytest.mark.parametrize(("width", "height"), [(60, 18), (80, 24), (120, 30), (200, 50)])
+def test_layout_fills_the_screen_and_shows_the_focused_pane(width, height):
+    for pane, name in enumerate(CONSOLE_PANES, 1):
+        bands = arrange_console(MITIGATED, replace(CONSOLE, pane=pane), width, height - BAR_ROWS)
+        names = {box.name for band in bands for box in band}
+        assert sum(band[0].height for band in bands) == height - BAR_ROWS
+        assert names >= ({name} if pane > 1 and height < 24 else {*CONSOLE_PANES})
+
+
+@pytest.mark.exhaustive
+def test_picture_of_every_incident_shows_any_selected_process():
+    for spec in load_specs():
+        names = [name for component in spec.drill.service.components for name in component.processes]
+        observation = BatchObservation(processes=tuple(ObservedProcess(name, True, 1, 1, None) for name in names))
+        view = DrillView(service=spec.drill.service, batches=(BatchView(1, BatchState.CLEAN, observation=observation),))
+        for component in spec.drill.service.components:
+            ui = with_fields(CONSOLE, DrillState(selected_item=component.processes[-1]), pane=PROCESSES_PANE)
+            for width, height in ((60, 18), (80, 24)):
+                shown = render(view, ui, width, height)
+                assert component.name in shown["processes"], spec.slug
+                assert shown["console_narrator"].startswith(f"{component.processes[-1]} is up")
