@@ -102,6 +102,11 @@ def baseline_observations(batches: Sequence[ObservedBatch]) -> list[BatchObserva
     return [batch.observation for batch in before if batch.state == BatchState.CLEAN]
 
 
+def latest_measured_index(batches: Sequence[ObservedBatch]) -> int:
+    """Return the index of the newest batch that has signals, or -1. A batch has none until its workload starts."""
+    return max((index for index, batch in enumerate(batches) if batch.observation.signals), default=-1)
+
+
 def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
     """Return a trend for each signal that any batch has."""
     units = {signal.name: signal.unit for batch in batches for signal in batch.observation.signals}

@@ -221,14 +221,13 @@ def _draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box, *, is_column: 
         symptom = node.role if node.state == "bad" else next(iter(node.notes), None)
         longer = f"{texts[node]} {symptom.wordings[-1]}" if symptom else texts[node]
         texts[node] = longer if cell_len(longer) <= len(area.columns) else texts[node]
-    # If some are hidden, they should be the healthy ones.
-    by_urgency = sorted(nodes, key=lambda node: (not node.is_selected, node.role.style == "follower"))
-    for shown_count in range(len(nodes), -1, -1):
-        shown = [node for node in nodes if node in by_urgency[:shown_count]]
-        more = [f"+{len(nodes) - shown_count} more"] * (shown_count < len(nodes))
+    shown = [*nodes]
+    more: list[str] = []
+    places = _flow([*texts.values()], area, is_column=is_column)
+    while shown and places[-1].rows[0] not in area.rows:  # hide the healthy ones first
+        shown.remove(max(reversed(shown), key=lambda node: (not node.is_selected, node.role.style == "follower")))
+        more = [f"+{len(nodes) - len(shown)} more"]
         places = _flow([*(texts[node] for node in shown), *more], area, is_column=is_column)
-        if all(place.rows[0] in area.rows for place in places):
-            break
     for node, place in zip(shown, places, strict=False):
         canvas.put(place.columns.start, place.rows[0], texts[node], "cursor" if node.is_selected else node.role.style)
     if more:
