@@ -25,13 +25,16 @@ export function confineSelection(start) {
   else delete rows.dataset.pane;
 }
 
-/** Handle the copy event of a selection that began in a pane. */
+/** Handle the copy event of a selection that began in a pane, or whose rows have no borders. */
 export function copyPaneText(event) {
   const selection = getSelection();
-  if (!rows.dataset.pane || selection.isCollapsed) return;
+  if (selection.isCollapsed) return;
   const range = selection.getRangeAt(0);
-  const lines = [...rows.children]
-    .map((row) => [...row.querySelectorAll(`[data-pane="${rows.dataset.pane}"]`)])
+  const { pane } = rows.dataset;
+  const selectedRows = [...rows.children].filter((row) => range.intersectsNode(row));
+  if (!pane && (!selectedRows.length || selectedRows.some((row) => row.textContent.includes(BORDER)))) return;
+  const lines = selectedRows
+    .map((row) => [...(pane ? row.querySelectorAll(`[data-pane="${pane}"]`) : row.children)])
     .filter((spans) => spans.some((span) => range.intersectsNode(span)))
     .map((spans) => ({
       whole: spans.map((span) => span.textContent).join(""),

@@ -24,6 +24,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError, innermost_error
+from cluster.text.durations import format_minutes
 from cluster.text.output_files import write_new_file
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.action_records import last_diagnosis
@@ -143,7 +144,7 @@ class DrillRun:
         self._archive = archive_logs(self._session)
         self.archive_lock = asyncio.Lock()
         self._log_groups: dict[float, tuple[LogGroup, ...]] = {}  # of the completed batches, by their start
-        self._pin_times_s: dict[str, float] = {}
+        self._pin_labels: dict[str, str] = {}
         self._failure = ""
         self._checkpoint_file: Path | None = None  # checkpoint of the unfinished drill
         self._ended = asyncio.Event()
@@ -209,7 +210,7 @@ class DrillRun:
         self._ended.clear()
         self._session = self._new_session()
         self._archive = archive_logs(self._session)
-        self._log_groups, self._pin_times_s = {}, {}
+        self._log_groups, self._pin_labels = {}, {}
         self.view = NO_DRILL
         options = self._options
         try:
@@ -375,7 +376,7 @@ class DrillRun:
             detail_question=session.detail_question,
             detail_answer=session.detail_answer,
             pins=session.pins,
-            pin_times_s=self._find_pin_times(),
+            pin_labels=self._label_pins(),
             severity=session.severity,
             last_update=last_arguments.get(Verb.UPDATE, ""),
             update_age_s=log.elapsed_s(updated_s, session.now_s),
@@ -423,17 +424,18 @@ class DrillRun:
             batches.append(BatchView(number, BatchState.RUNNING, 0, live.setup_s, live, log_groups=groups))
         return tuple(batches)
 
-    def _find_pin_times(self) -> dict[str, float]:
-        """Return when each pinned line was logged. A line is looked up only once."""
+    def _label_pins(self) -> dict[str, str]:
+        """Return the time and the process of each pinned line. A line is looked up only once."""
         session = self._session
-        for line_id in filter(None, map(LineId.parse, session.pins.keys() - self._pin_times_s.keys())):
+        for line_id in filter(None, map(LineId.parse, session.pins.keys() - self._pin_labels.keys())):
             result = next((result for result in reversed(session.batches) if result.number == line_id.batch), None)
             is_latest = session.current_batch is not None and session.current_batch.number == line_id.batch
             live = session.live_observation if is_latest else None
             observation = live or (self._archive.read(result) if result else BatchObservation())
             lines = (line for line in observation.lines if (line.file, line.number) == (line_id.file, line_id.number))
-            self._pin_times_s[str(line_id)] = next(map(observation.at_s, lines), observation.setup_s)
-        return dict(self._pin_times_s)
+            at_s = next(map(observation.at_s, lines), observation.setup_s)
+            self._pin_labels[str(line_id)] = f"{format_minutes(at_s)} {line_id.file.partition('/')[2]}"
+        return dict(self._pin_labels)
 
 
 def save_post_mortem(drill: SavedDrill, spec: IncidentSpec) -> str:

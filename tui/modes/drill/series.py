@@ -36,7 +36,7 @@ class Series(NamedTuple):
 
     @property
     def has_deviated(self) -> bool:
-        return any(sample.style == "bad" for sample in self.samples)
+        return any(sample.style != "accent" for sample in self.samples)
 
     def format(self, value: float | None) -> str:
         if self.name == LATENCY and value is not None and value >= 1_000:
@@ -65,9 +65,10 @@ def _workload_start_s(batch: BatchView) -> float:
     return observation.setup_s + max(0, observation.began_ns - observation.setup_ns) / NS
 
 
-def _choose_style(trend: SignalTrend, direction: int) -> str:
-    is_improvement = direction < 0 and trend.name in (ERRORS, LATENCY)
-    return "bad" if direction and not is_improvement else "accent"
+def _choose_style(trend: SignalTrend, direction: int, batch: BatchView) -> str:
+    if not direction or (direction < 0 and trend.name in (ERRORS, LATENCY)):
+        return "accent"
+    return "warn" if batch.state == BatchState.CLEAN else "bad"
 
 
 def _build_per_batch(view: DrillView, trend: SignalTrend) -> Series:
@@ -76,7 +77,7 @@ def _build_per_batch(view: DrillView, trend: SignalTrend) -> Series:
     count = len(view.batches) - (view.is_batch_running and trend.directions[-1] <= 0)
     edges_s = [*map(_workload_start_s, view.batches[:count]), view.now_s]
     samples = tuple(
-        Sample(from_s, value, _choose_style(trend, trend.directions[index]), until_s - from_s)
+        Sample(from_s, value, _choose_style(trend, trend.directions[index], view.batches[index]), until_s - from_s)
         for index, (from_s, until_s) in enumerate(pairwise(edges_s))
         if (value := trend.value(index)) is not None
     )
@@ -108,4 +109,4 @@ def _list_seconds(view: DrillView, trend: SignalTrend) -> Iterator[Sample]:
         for second, value in enumerate(signal.samples):
             if value is not None:
                 is_unusual = (value - midpoint) * direction > 0
-                yield Sample(start_s + second, value, _choose_style(trend, direction if is_unusual else 0))
+                yield Sample(start_s + second, value, _choose_style(trend, direction if is_unusual else 0, batch))

@@ -118,7 +118,7 @@ class DrillView(ModeView, frozen=True):
     # The log lines and files that the trainee marked as evidence. A line's id, such as `4:ledger/payd:12` (batch, file
     # and line), maps to the line's text. A whole file maps to "".
     pins: dict[str, str] = {}
-    pin_times_s: dict[str, float] = {}  # when each pinned line was logged
+    pin_labels: dict[str, str] = {}  # the time and the process of each pinned line, such as `1:05 payd`
     summary: str = ""  # written by the trainee for the post-mortem
 
     severity: int | None = None

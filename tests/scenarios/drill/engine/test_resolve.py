@@ -31,7 +31,7 @@ def paged(verdicts: str) -> FakeSession:
     ("verdicts", "counts", "told"),
     [
         ("..✖✖", False, "rejected: the service has not recovered yet; wait for a clean batch"),
-        ("..✖✓", True, "pending: waiting for a second clean request batch to confirm recovery"),
+        ("..✖✓", True, "pending: the service must stay healthy a little longer"),
         ("..✖✓✓", True, "incident resolved"),
     ],
 )
@@ -46,8 +46,8 @@ def test_pending_extra_batch_is_announced() -> None:
     shift = paged("..✖✓✓")
     shift.journal.is_batch_running = True
     for changed, told in (
-        (False, "pending: waiting for the current request batch to confirm recovery"),
-        (True, f"pending: waiting for the current request batch to confirm recovery; {RERUN_NOTICE}"),
+        (False, "pending: waiting for the current requests to confirm recovery"),
+        (True, f"pending: waiting for the current requests to confirm recovery; {RERUN_NOTICE}"),
     ):
         if changed:
             shift.batches[2] = replace(shift.batches[2], settings=UNTOUCHED | {"fencing": "on"})

@@ -77,7 +77,7 @@ async def complete_drill(
     await wait_for_text(ann, HINT)
 
     await type_line(bob, "/", "lock lost")
-    await wait_for_text(bob, " lines matching lock lost")
+    await wait_for_text(bob, "e pin ")
     await press(bob, "e", "d")
     await wait_for_text(bob, "ROOT CAUSE")
     await bob.reload()
@@ -164,7 +164,7 @@ async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, dri
     row = next(y for y, line in enumerate(lines) if " INFO " in line)
     await page.evaluate("getSelection().removeAllRanges()")
     await page.mouse.click(*await cell_position(page, 20, row))
-    await wait_for_text(page, f"▸{lines[row][2:].partition('│')[0]}")
+    await wait_for_text(page, f"▸{lines[row][1:].partition('│')[0].rstrip()}")
     await press(page, "d")
     await page.get_by_text(PLAN.choice_texts[2]).click()
     await wait_for_text(page, "C is selected")
@@ -240,7 +240,7 @@ async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: Ste
         assert box["width"] / max(map(len, await screen_lines(phone))) >= 7
     await phone.get_by_role("button", name="type").tap()
     await press(phone, "a")
-    await wait_for_text(phone, "✓ ack")
+    await wait_for_text(phone, "Bob ack")
     await drill.run_to_debrief()
     await wait_for_text(phone, "Same cause: recovery never →")
     await phone.get_by_role("button", name="tab").tap()

@@ -6,6 +6,7 @@ from itertools import chain
 
 from scenarios.drill.trainee.observations import AlertState
 from tui.modes.drill.panes.rendering import heading_room, is_focused, render_heading, visible_rows
+from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, Hint
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
@@ -18,7 +19,7 @@ HINT_READING_S = 45.0  # for this long, a hint takes rows from the other panes
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     headline, lines = _lay_out(view, width)
     hint: Row = ()
-    if len(lines) >= height and view.pages:
+    if len(lines) >= height and view.pages and not ui.mode_state(DrillState).dialog:
         key = "tab" if not is_focused(ui, "alerts") else "↑↓" if height > 1 else "z"
         firing = sum(alert.is_firing for alert in view.alerts)
         hint = ((f"{key} ", "key"), (f"{firing} firing", "bad") if firing > 1 else ("more", "dim"))

@@ -183,6 +183,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         hint: Row = (("l ", "key"), ("all lines", "dim"))
     else:
         text, hint = _describe_lines(view, ui), (("esc ", "key"), ("back", "dim"))
+        if is_focused(ui, "log") and not ui.observer and (entry := selected_entry(view, ui)) is not None:
+            hint = (("e ", "key"), ("unpin  " if entry.reference in view.pins else "pin  ", "dim"), *hint)
     heading = render_heading(ui, "log", "LOG", width, text, () if ui.mode_state(DrillState).dialog else hint)
     return fit([heading, *lines], width, height, ascii=ui.ascii)
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from cluster.text.durations import format_minutes
-from scenarios.drill.trainee.actions import LineId
 from tui.modes.drill.panes.rendering import render_heading
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
@@ -26,8 +24,6 @@ def rows_per_pin(view: DrillView, width: int, selected: int = -1) -> list[list[R
     result = []
     for index, (target, text) in enumerate(view.pins.items()):
         lead, style = ("▸★ ", "text+cursor") if index == selected else (" ★ ", "text")
-        label = f"the whole log {target}"
-        if (line_id := LineId.parse(target)) is not None:
-            label = f"{format_minutes(view.pin_times_s.get(target, 0))} {line_id.file.partition('/')[2]}  {text}"
+        label = f"{view.pin_labels[target]}  {text}" if target in view.pin_labels else f"the whole log {target}"
         result.append(wrap_to_rows(label, width - 2, style, lead, "accent", lines_max=6))
     return result

@@ -22,6 +22,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.in_progress:
         return []
     answers = [*_describe_requests(view)]
+    if not view.has_steady_traffic and view.pages and not view.is_alert_firing:
+        # A fix may work by rejecting or delaying requests, so these are no sign that the incident continues.
+        answers = [(text.replace("✖", "▲"), "warn" if style == "bad" else style) for text, style in answers]
     if (impact := describe_impact(view)) and (impact[1] == "dim" or not view.has_steady_traffic):
         answers.insert(0, impact)
     elif impact and view.pages and all(style != "bad" for _, style in answers):
