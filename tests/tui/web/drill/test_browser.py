@@ -161,8 +161,11 @@ async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, dri
     await press(page, "ControlOrMeta+c")
     assert await page.evaluate("navigator.clipboard.readText()") == hint
 
-    row = next(y for y, line in enumerate(lines) if " INFO " in line)
     await page.evaluate("getSelection().removeAllRanges()")
+    await press(page, "l")
+    await wait_for_text(page, "e pin ")
+    lines = await screen_lines(page)
+    row = next(y for y, line in enumerate(lines) if " INFO " in line)
     await page.mouse.click(*await cell_position(page, 20, row))
     await wait_for_text(page, f"▸{lines[row][1:].partition('│')[0].rstrip()}")
     await press(page, "d")
