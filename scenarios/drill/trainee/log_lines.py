@@ -6,13 +6,18 @@ the record `lock.lost k=7` might appear as `lock lost key=7`. A search matches b
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from functools import cached_property
 from typing import AnyStr, Literal
 
 import msgspec
 
+from cluster.text.durations import format_minutes
+
 Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
+_DIGIT = re.compile(r"\d")  # marks a word that varies between repetitions of a line, such as an ID or a duration
+_JSON_MESSAGE = re.compile(r'"msg":"([^"]*)"')  # etcd logs JSON objects
 
 
 class ObservedLine(msgspec.Struct, frozen=True, dict=True):
@@ -56,6 +61,18 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     def message(self) -> str:
         """The text, followed by the request ID if there is one."""
         return f"{self.text} req={self.request_id}" if self.request_id else self.text
+
+    @property
+    def summary(self) -> str:
+        """The text, or only the message if the text is a JSON object."""
+        return match[1] if (match := _JSON_MESSAGE.search(self.text)) else self.text
+
+    @cached_property
+    def pattern(self) -> str:
+        """The level, the service and the words that repetitions of this line have in common."""
+        # Everything from the value of the first `name=value` field on may vary.
+        words = [word for word in self.summary.partition("=")[0].split() if not _DIGIT.search(word)]
+        return " ".join((self.level, self.service or self.process, *words))
 
     @cached_property
     def search_text(self) -> str:
@@ -102,6 +119,12 @@ class LogEntry(msgspec.Struct, frozen=True, gc=False):
     batch: int
     at_s: float
     line: ObservedLine
+
+    @property
+    def timestamp(self) -> str:
+        """The time as `1:05.32`: the format of alerts and changes, plus hundredths."""
+        hundredths = max(0, int(self.at_s * 100))
+        return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
 
     @property
     def reference(self) -> str:

@@ -150,8 +150,8 @@ async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, dri
     drill.shared.instruct(INSTRUCTOR, f"hint {hint}", lambda result: None)
     await wait_for_text(page, "silences.")
     lines = await screen_lines(page)
-    first = next(y for y, line in enumerate(lines) if line.startswith("│ Instructor: Compare"))
-    last = next(y for y, line in enumerate(lines) if line.startswith("│") and "silences." in line)
+    first = next(y for y, line in enumerate(lines) if line.startswith(" Instructor: Compare"))
+    last = next(y for y, line in enumerate(lines) if line.startswith("  ") and "silences." in line)
     assert last > first
     await page.mouse.move(*await cell_position(page, lines[first].index("Compare"), first))
     await page.mouse.down()
@@ -161,10 +161,13 @@ async def test_mouse_selects_rows_and_copies_only_the_text(browser: Browser, dri
     await press(page, "ControlOrMeta+c")
     assert await page.evaluate("navigator.clipboard.readText()") == hint
 
-    row = next(y for y, line in enumerate(lines) if " INFO " in line)
     await page.evaluate("getSelection().removeAllRanges()")
+    await press(page, "l")
+    await wait_for_text(page, "e pin ")
+    lines = await screen_lines(page)
+    row = next(y for y, line in enumerate(lines) if " INFO " in line)
     await page.mouse.click(*await cell_position(page, 20, row))
-    await wait_for_text(page, f"▸{lines[row][2:].partition('│')[0]}")
+    await wait_for_text(page, f"▸{lines[row][1:].partition('│')[0].rstrip()}")
     await press(page, "d")
     await page.get_by_text(PLAN.choice_texts[2]).click()
     await wait_for_text(page, "C is selected")
@@ -175,12 +178,12 @@ async def test_second_device_keeps_its_own_size(browser: Browser, drill: Stepped
     laptop = await join_paged_drill(browser, drill, 1280)
     before = len(await screen_lines(laptop))
     phone = await browser.open(drill.url(BOB), width=390, height=500)
-    await wait_for_text(phone, "tab next pane")
+    await wait_for_text(phone, "ALERTS")
     await press(phone, "a")
     await wait_for_text(laptop, "Bob ack")
     lines = await screen_lines(laptop)
     assert len(lines) == before > len(await screen_lines(phone))
-    assert "PROCESSES" in "".join(lines)
+    assert "payment-worker" in "".join(lines)
 
 
 @pytest.mark.exhaustive
@@ -240,7 +243,7 @@ async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: Ste
         assert box["width"] / max(map(len, await screen_lines(phone))) >= 7
     await phone.get_by_role("button", name="type").tap()
     await press(phone, "a")
-    await wait_for_text(phone, "acked after")
+    await wait_for_text(phone, "Bob ack")
     await drill.run_to_debrief()
     await wait_for_text(phone, "Same cause: recovery never →")
     await phone.get_by_role("button", name="tab").tap()
