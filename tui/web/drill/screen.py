@@ -72,7 +72,8 @@ class Screen:
     def render(self, view: TeamView, ui: UiState, size: tuple[int, int], toast: Row) -> list[Row]:
         """Return the whole screen. `toast` is a temporary message as a row of one span, or an empty row for none."""
         width = size[0]
-        rows = [self._render_bar(name, view, ui, width) for name in ("drill_title", "team_bar", "drill_summary")]
+        summary = "drill_summary" if view.drill.debrief is None else "debrief_answers"
+        rows = [self._render_bar(name, view, ui, width) for name in ("drill_title", "team_bar", summary)]
         if not view.has_started:  # the clock means nothing yet
             rows[0] = fit([[(" ╱╱ ", "accent"), ("faultline", "title"), (" team drill", "text")]], width, 1)[0]
         for band in self.arrange(view, ui, size):

@@ -44,15 +44,20 @@ class Mark(NamedTuple):
     style: str
 
 
-def draw_bars(samples: Iterable[Sample], axis: TimeAxis, height: int = 1, *, ascii: bool = False) -> list[Row]:
-    """Draw a chart, top row first. A column shows its highest sample. Zero has a minimal bar, and no sample a blank."""
+def draw_bars(
+    samples: Iterable[Sample], axis: TimeAxis, height: int = 1, *, top: float = 0.0, ascii: bool = False
+) -> list[Row]:
+    """Draw a chart, top row first. A column shows its highest sample. Zero has a minimal bar, and no sample a blank.
+
+    The scale reaches at least `top`.
+    """
     highest: dict[int, Sample] = {}
     for sample in samples:
         first = axis.column(sample.at_s)
         for column in range(first, max(first + 1, axis.column(sample.at_s + sample.duration_s))):
             if column not in highest or sample.value > highest[column].value:
                 highest[column] = sample
-    values = [0.0, *(sample.value for sample in highest.values())]
+    values = [0.0, top, *(sample.value for sample in highest.values())]
     lowest, extent = min(values), max(values) - min(values) or 1.0
     steps_max = height * _BAR_HEIGHTS_PER_ROW - 2  # the top step stays empty, so that two charts do not touch
     glyphs = BARS_ASCII if ascii else BARS

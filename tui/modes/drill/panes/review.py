@@ -3,25 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from math import ceil
 from typing import NamedTuple
 
 from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
 from scenarios.drill.report.review_model import Review, Step
 from tui.modes.drill.debrief_view import Debrief
+from tui.modes.drill.panes.charts import Sample, TimeAxis, draw_bars
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import clip, fit, merge_spans, pad, width_of, wrap_to_rows
 
 TONE_GLYPHS = {"good": "✓", "bad": "✖", "warn": "▲", "text": "·"}
 _LABEL_WIDTH = len(" Next time  ")
 _AXIS_WIDTH = len(" 100% ")
-_UNKNOWN = -1.0  # the height of a column that has only runs without a valid result
-_BAR_LEVELS = len(BARS) - 1
 
 
 class _Layout(NamedTuple):
@@ -90,42 +87,30 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
 
 
 def _render_chart(review: Review, width: int, height: int, *, ascii: bool) -> list[Row]:
-    axis_width = max(_AXIS_WIDTH, len(review.chart_scale) + 2)
-    cells = max(1, width - axis_width - 1)
-    cell_s = max(review.duration_s, 1.0) / cells
-    heights = [_measure_column(review, index * cell_s, (index + 1) * cell_s) for index in range(cells)]
+    label_width = max(_AXIS_WIDTH, len(review.chart_scale) + 2)
+    axis = TimeAxis(0.0, max(review.duration_s, 1.0), max(1, width - label_width - 1))
     lines = [render_rule((("IMPACT", "heading"),), width, ((review.impact, "text"),))]
-    glyphs = BARS_ASCII if ascii else BARS
+
+    def add_chart(label: str, samples: Sequence[Sample], chart_height: int) -> None:
+        for index, bars in enumerate(draw_bars(samples, axis, chart_height, top=1.0, ascii=ascii)):
+            lines.append(((f"{'' if index else label:>{label_width - 1}} ", "axis"), *bars))
+
     if review.alert_periods:
-        middles_s = ((index + 0.5) * cell_s for index in range(cells))
-        firing = (any(began_s <= at_s <= ended_s for began_s, ended_s in review.alert_periods) for at_s in middles_s)
-        band = merge_spans((glyphs[-1], "warn") if is_firing else (glyphs[1], "good") for is_firing in firing)
-        lines.append(((f"{'alert ':>{axis_width}}", "axis"), *band))
+        firing = (Sample(began_s, 1.0, "warn", ended_s - began_s) for began_s, ended_s in review.alert_periods)
+        add_chart("alert", [Sample(0.0, 0.0, "good", axis.end_s), *firing], 1)
         height = height - 1 if any(each.height for each in review.chart) else 0
-    for row in reversed(range(height)):
-        label = f"{review.chart_scale} " if row == height - 1 else ""
-        bars = merge_spans(_draw_bar(value, row, height, glyphs) for value in heights)
-        lines.append(((f"{label:>{axis_width}}", "axis"), *bars))
-    return [*lines, ((" " * axis_width, ""), *_render_marks(review, cells, cell_s))]
+    samples = [
+        Sample(each.began_s, each.height, "bad" if each.height else "good", each.ended_s - each.began_s)
+        for each in review.chart
+        if each.height is not None
+    ]
+    add_chart(review.chart_scale, samples, height)
+    return [*lines, ((" " * label_width, ""), *_render_marks(review, axis))]
 
 
-def _measure_column(review: Review, from_s: float, to_s: float) -> float | None:
-    """Return the highest bar in a column, so that a brief outage stays visible in a long drill."""
-    overlapping = (each.height for each in review.chart if each.began_s < to_s and from_s < each.ended_s)
-    return max((_UNKNOWN if height is None else height for height in overlapping), default=None)
-
-
-def _draw_bar(value: float | None, row: int, height: int, glyphs: str) -> Span:
-    if value is None or (row and value <= 0):
-        return " ", ""
-    if value <= 0:
-        return ("?", "dim") if value == _UNKNOWN else (glyphs[1], "good")
-    levels = max(2, ceil(value * height * _BAR_LEVELS))  # above the baseline, also without colour
-    return glyphs[max(0, min(_BAR_LEVELS, levels - row * _BAR_LEVELS))], "bad"
-
-
-def _render_marks(review: Review, cells: int, cell_s: float) -> list[Span]:
+def _render_marks(review: Review, axis: TimeAxis) -> list[Span]:
     """Mark the steps and the page. A mark that would cover another moves right, and a time is omitted."""
+    cells = axis.width
     marks: list[Span] = [(" ", "")] * cells
 
     def is_free(start: int, stop: int) -> bool:
@@ -134,18 +119,21 @@ def _render_marks(review: Review, cells: int, cell_s: float) -> list[Span]:
     def put(start: int, text: str, style: str) -> None:
         marks[start : start + len(text)] = [(character, style) for character in text]
 
-    paged = None if review.paged_s is None else min(cells - 1, int(review.paged_s / cell_s))
+    paged = None if review.paged_s is None else axis.column(review.paged_s)
     if paged is not None:
         put(paged, "▲", "warn")
     for number, step in enumerate(review.steps, 1):
         label = str(number)
-        wanted = min(int(step.at_s / cell_s), cells - len(label))
+        wanted = min(axis.column(step.at_s), cells - len(label))
         # Further away, the mark would be beneath the wrong bars.
         starts = (start for start in range(wanted, wanted + 3) if start + len(label) <= cells)
         if (start := next((each for each in starts if is_free(each, each + len(label))), None)) is not None:
             put(start, label, "badge")
     if paged is not None and paged >= len("page") and is_free(paged - len("page"), paged):
         put(paged - len("page"), "page", "warn")
+    for unknown in (axis.column(each.ended_s) - 1 for each in review.chart if each.height is None):
+        if unknown >= 0 and is_free(unknown, unknown + 1):
+            put(unknown, "?", "dim")
     end = format_minutes(review.duration_s)
     for start, text in ((0, "0:00"), (cells - len(end), end)):
         if start >= 0 and is_free(start - 1, start + len(text) + 1):
