@@ -67,8 +67,8 @@ _CAUSE_HELP = (
     "--seed, the original cause]"
 )
 _SERVERS_HELP = (
-    "Repair real servers from a real shell: postgres, redis, etcd, patroni, or a server file that has a causes file "
-    "beside it. The cause is random, or follows from --seed. In a script, `shell COMMAND` runs a command."
+    "Repair real servers from a real shell: postgres, redis, etcd, patroni, or your own NAME.causes.toml. "
+    "The cause is random, or follows from --seed. In a script, `shell COMMAND` runs a command."
 )
 # The parameters that do not apply to a server drill.
 _NOT_WITH_SERVERS = ("any_incident", "lab", "role", "rules", "backends", "runs")
