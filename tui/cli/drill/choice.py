@@ -95,12 +95,14 @@ def find_missing_backend(spec: IncidentSpec) -> str:
 
 
 def is_server_system(slug: str) -> bool:
-    """Return whether SLUG names a shipped server drill. The user's incident of the same name takes precedence."""
+    """Return whether SLUG names a server drill or a causes file. The user's incident of the same name takes precedence."""
     from cluster.commands.normalization import match_name
     from scenarios.catalog import builtin_summaries, scan_packs
-    from scenarios.drill.servers.systems import SYSTEMS, normalize_system
+    from scenarios.drill.servers.systems import CAUSES_SUFFIX, SYSTEMS, normalize_system
     from scenarios.packs.discovery import SPEC_FILE
 
+    if slug.endswith(CAUSES_SUFFIX):
+        return True
     if normalize_system(slug) not in SYSTEMS or os.path.exists(os.path.join(slug, SPEC_FILE)):
         return False
     return not match_name(

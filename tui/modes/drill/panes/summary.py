@@ -72,6 +72,8 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
             yield from [("✖ no responses", "bad")] * bool(view.pages)
         else:
             text = f"{errors.format(errors.value)} of requests fail" if errors.value else "no errors"
+            if errors.value and errors.direction <= 0:  # a service may reject requests by design, as fencing does
+                text = f"errors {errors.format(errors.value)}, no more than usual"
             yield _judge(text, is_bad=errors.direction > 0)
     for name, direction, template in ((LATENCY, 1, "p99 {}"), (TRAFFIC, -1, "traffic {}")):
         if (each := series.get(name)) is not None and each.value is not None:
