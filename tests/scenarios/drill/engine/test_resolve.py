@@ -30,7 +30,7 @@ def paged(verdicts: str) -> FakeSession:
 @pytest.mark.parametrize(
     ("verdicts", "counts", "told"),
     [
-        ("..✖✖", False, "rejected: the service has not recovered yet; wait for a clean batch"),
+        ("..✖✖", False, "rejected: the service has not recovered yet; wait until it shows no impact"),
         ("..✖✓", True, "pending: the service must stay healthy a little longer"),
         ("..✖✓✓", True, "incident resolved"),
     ],

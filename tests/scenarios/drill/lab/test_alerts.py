@@ -122,7 +122,7 @@ def test_cleared_alerts_show_their_worst_values() -> None:
         view, _ = looked(monitor, view, second * SECOND, ops)
         if second <= len(healthy):
             monitor.update_baseline(view)
-    assert [alert.describe(is_batch_running=True) for alert in monitor.states] == [
+    assert [alert.describe() for alert in monitor.states] == [
         "was: p99 latency 900 ms (baseline 20 ms)",
         "was: 15 successful requests in 3 s (baseline 120)",
     ]

@@ -115,7 +115,7 @@ def test_alert_shows_its_current_value_and_after_clearing_its_worst(pattern, exp
         monitor.add(request)
         monitor.evaluate(0)
     (state,) = monitor.states
-    assert state.describe(is_batch_running=True).startswith(expected)
+    assert state.describe().startswith(expected)
 
 
 def test_five_failures_page_if_there_are_few_requests():
