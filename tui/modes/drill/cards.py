@@ -122,12 +122,12 @@ def build_component_card(reports: Sequence[ProcessReport], component: Component,
     shown = min(reports, key=lambda each: (each.process.name != selected, _rank(each)))
     name = shown.process.name
     alike = [each.process.name for each in reports if _rank(each) == _rank(shown) and name != selected] or [name]
-    state = {"dead": " DOWN", "observer": " done", "leader": " leads"}.get(shown.state, "")
+    state = {"dead": " DOWN", "observer": " done", "leader": " leads", "candidate": " candidate"}.get(shown.state, "")
     if shown.state in ("follower", "observer") and len(alike) > 1:
         words = (f"{' '.join(alike)}{state}", f"{len(alike)}{state or ' up'}")
     else:  # the notes are about this one process
         more = f" +{len(alike) - 1}" if len(alike) > 1 else ""
-        words = (f"{name}{more}{state}", f"{name}{state}")
+        words = (f"{name}{more}{state}", f"{name}{state}", name)
     role = label_role(shown.glyph, words, shown.state)
     border = "follower" if shown.state == "leader" else shown.state  # the component as a whole does not lead
     return Node(name, component.name, border, role, notes=_list_notes(shown), is_selected=name == selected)

@@ -105,7 +105,7 @@ def _share_rows(view: DrillView, focused: str, width: int, height: int, *, has_c
         ("batch_metrics", 2 + 2 * charts),
         ("alerts", alert_rows),
         ("log", 13),
-        ("processes", processes.CARD_HEIGHT_MAX + lanes),
+        ("processes", (processes.CARD_HEIGHT_MAX if has_columns else cards) + lanes),
         ("batch_metrics", 2 + 2 * charts + metrics.EVENT_ROWS),
     )
     heights = dict.fromkeys(CONSOLE_PANES, 0)

@@ -8,7 +8,7 @@ from statistics import fmean, median
 from typing import NamedTuple
 
 from cluster.telemetry.memoize import memoize_last
-from scenarios.drill.trainee.observations import ERRORS, LATENCY, NS, Signal
+from scenarios.drill.trainee.observations import ERRORS, LATENCY, NS, TRAFFIC, Signal
 from scenarios.drill.trainee.trends import (
     BatchState,
     SignalTrend,
@@ -73,12 +73,19 @@ def _choose_style(trend: SignalTrend, direction: int, batch: BatchView) -> str:
 
 def _build_per_batch(view: DrillView, trend: SignalTrend) -> Series:
     """Hold each batch's value until the next one, because the service is idle for most of the time between them."""
-    # The totals of a running batch are incomplete, so they count only if they are already too high.
-    count = len(view.batches) - (view.is_batch_running and trend.directions[-1] <= 0)
-    edges_s = [*map(_workload_start_s, view.batches[:count]), view.now_s]
+    count = len(view.batches)
+    until_s = view.now_s
+    if view.is_batch_running and trend.directions[-1] <= 0:
+        # A running batch counts once its rates have settled. Its totals are incomplete, unless already too high.
+        signal = trend.signals[-1]
+        is_rate = trend.name in (TRAFFIC, ERRORS, LATENCY)
+        if not (is_rate and signal is not None and len(signal.samples) > PRESENT_SAMPLES):
+            count -= 1
+            until_s = _workload_start_s(view.batches[-1]) if view.batches[-1].observation.signals else until_s
+    edges_s = [*map(_workload_start_s, view.batches[:count]), until_s]
     samples = tuple(
-        Sample(from_s, value, _choose_style(trend, trend.directions[index], view.batches[index]), until_s - from_s)
-        for index, (from_s, until_s) in enumerate(pairwise(edges_s))
+        Sample(from_s, value, _choose_style(trend, trend.directions[index], view.batches[index]), to_s - from_s)
+        for index, (from_s, to_s) in enumerate(pairwise(edges_s))
         if (value := trend.value(index)) is not None
     )
     value, direction = (trend.value(count - 1), trend.directions[count - 1]) if count else (None, 0)

@@ -86,7 +86,7 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
         return [render_heading(ui, PANE, "METRICS", width, (("none yet", "dim"),))]
     spare = height - 2 - EVENT_ROWS if has_focus or room >= 2 * len(shown) + EVENT_ROWS else room
     chart_height = min(CHART_ROWS_MAX, max(1, spare // len(shown)))
-    name_width_max = max(len(IMPACT), width // (2 if has_focus else 4))
+    name_width_max = max(len(IMPACT), width // (2 if has_focus else 3))
     name_width = min(max(len(LATENCY), *(len(each.name) for each in shown)), name_width_max)
     left = name_width + 4
     end_s = max(AXIS_SPAN_MIN_S, AXIS_STEP_S * ceil(view.now_s / AXIS_STEP_S))

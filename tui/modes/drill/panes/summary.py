@@ -8,13 +8,15 @@ from itertools import takewhile
 from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
 from scenarios.drill.trainee.trends import BatchState
-from tui.modes.drill.series import list_series
+from tui.modes.drill.series import Series, list_series
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, format_number, width_of
 
 GAP_MIN = 2
 GAP_MAX = 8
+# A short baseline cannot prove that a value is unusual. So a tick needs a value within this share of the usual one.
+USUAL_SHARE_MAX = 0.5
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -31,7 +33,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         answers.append(impact)
     if view.has_steady_traffic and (total := _count_impact(view)):
         answers.append((f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text"))
-    for answer in sorted(answers[:0:-1], key=lambda answer: (answer[1] == "bad", answer[1] != "good")):
+    for answer in sorted(answers[:0:-1], key=lambda answer: (answer[1] == "bad", answer[0][0] not in "✓○")):
         if width_of(answers) + GAP_MIN * len(answers) > width:
             answers.remove(answer)
     gap = " " * min(GAP_MAX, max(GAP_MIN, (width - width_of(answers)) // (len(answers) + 1)))
@@ -68,17 +70,19 @@ def _count_impact(view: DrillView) -> int:
 def _describe_requests(view: DrillView) -> Iterator[Span]:
     series = list_series(view)
     if (errors := series.get(ERRORS)) is not None:
-        if errors.value is None:
-            yield from [("✖ no responses", "bad")] * bool(view.pages)
-        else:
-            text = f"{errors.format(errors.value)} of requests fail" if errors.value else "no errors"
-            yield _judge(text, is_bad=errors.direction > 0)
-    for name, direction, template in ((LATENCY, 1, "p99 {}"), (TRAFFIC, -1, "traffic {}")):
+        if errors.value is not None:
+            yield _judge(f"{errors.format(errors.value)} of requests fail" if errors.value else "no errors", errors, 1)
+        elif view.is_alert_firing:
+            yield "✖ no responses", "bad"
+    for name, worse, label in ((LATENCY, 1, "p99"), (TRAFFIC, -1, "traffic")):
         if (each := series.get(name)) is not None and each.value is not None:
-            is_bad = each.direction == direction
-            usual = f" (usual {each.format(each.usual)})" if is_bad else ""
-            yield _judge(template.format(each.format(each.value)) + usual, is_bad=is_bad)
+            usual = f" (usual {each.format(each.usual)})" if each.direction == worse else ""
+            yield _judge(f"{label} {each.format(each.value)}{usual}", each, worse)
 
 
-def _judge(text: str, *, is_bad: bool) -> Span:
-    return (f"✖ {text}", "bad") if is_bad else (f"✓ {text}", "good")
+def _judge(text: str, series: Series, worse: int) -> Span:
+    """Mark a value as bad or good, or not at all. `worse` is the direction in which the metric gets worse."""
+    if series.direction == worse:
+        return f"✖ {text}", "bad"
+    value, usual = series.value or 0.0, series.usual or 0.0
+    return (f"✓ {text}", "good") if (value - usual) * worse <= USUAL_SHARE_MAX * usual else (f"○ {text}", "text")
