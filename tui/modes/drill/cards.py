@@ -124,7 +124,7 @@ def build_component_card(reports: Sequence[ProcessReport], component: Component,
     alike = [each.process.name for each in reports if _rank(each) == _rank(shown) and name != selected] or [name]
     state = {"dead": " DOWN", "observer": " done", "leader": " leads", "candidate": " candidate"}.get(shown.state, "")
     if shown.state in ("follower", "observer") and len(alike) > 1:
-        words = (f"{' '.join(alike)}{state}", f"{len(alike)}{state or ' up'}")
+        words: tuple[str, ...] = (f"{' '.join(alike)}{state}", f"{len(alike)}{state or ' up'}")
     else:  # the notes are about this one process
         more = f" +{len(alike) - 1}" if len(alike) > 1 else ""
         words = (f"{name}{more}{state}", f"{name}{state}", name)

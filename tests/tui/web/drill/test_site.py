@@ -120,7 +120,6 @@ async def test_instructor_watches_pauses_and_hints(drill: SteppedDrill) -> None:
     await drill.wait_until(lambda: not drill.shared.count_connections(INSTRUCTOR))
     paged_s = drill.shared.view.page_age_s
     drill.session.journal._began_s -= 100
-    drill.shared.run._began_s -= 100
     drill.shared.run.update_view()
     assert drill.shared.view.page_age_s < paged_s + 50  # closing the tab has not restarted the scoring clock
     drill.site.revoke(INSTRUCTOR)
