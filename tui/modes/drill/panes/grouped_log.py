@@ -20,10 +20,16 @@ def list_groups(view: DrillView) -> list[LogGroup]:
     """Return the groups: first the problems that continue, then other lines that the baseline lacks, then the rest."""
     routine = view.routine_patterns
 
-    def rank(group: LogGroup) -> tuple[bool, bool, int, float]:
+    def rank(group: LogGroup) -> tuple[bool, bool, int, bool, float]:
         level = group.latest.line.level
         is_problem = level in ("ERROR", "WARN") and group.latest.at_s >= view.recent_from_s
-        return not is_problem, group.pattern in routine, _LEVELS_BY_URGENCY.index(level), group.first_s
+        return (
+            not is_problem,
+            group.pattern in routine,
+            _LEVELS_BY_URGENCY.index(level),
+            group.count == 1,
+            group.first_s,
+        )
 
     return sorted(merge_groups(batch.log_groups for batch in view.batches), key=rank)
 

@@ -218,7 +218,7 @@ def _draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box, *, is_column: 
     """Draw each node as its glyph and name, and its first symptom if there is room. Count those that do not fit."""
     texts = {node: f"{node.role.wordings[0][0]} {node.name}" for node in nodes}
     for node in nodes:
-        symptom = node.role if node.state == "bad" else next(iter(node.notes), None)
+        symptom = node.role if node.state in ("bad", "dead") else next(iter(node.notes), None)
         longer = f"{texts[node]} {symptom.wordings[-1]}" if symptom else texts[node]
         texts[node] = longer if cell_len(longer) <= len(area.columns) else texts[node]
     shown = [*nodes]
