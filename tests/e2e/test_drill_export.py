@@ -28,7 +28,7 @@ def test_redirected_json_drill_is_interactive(lines: bool, runtime: Path) -> Non
     with closing(Terminal(runtime, 120, 36)) as terminal:
         terminal.start(*arguments, redirected=f"> {stdout}", XDG_STATE_HOME=str(runtime / "state"))
         if lines:
-            terminal.until("batch 1:")
+            terminal.until(r"0:0\d to ")
         else:
             terminal.until("kinds of lines")
             terminal.press(":")

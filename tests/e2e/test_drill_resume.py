@@ -21,7 +21,8 @@ pytestmark = [
     needs("tmux"),
 ]
 
-FIRST_RESULT = "batch 1: (?:clean|not scored)"
+FIRST_RESULT = r"0:0\d to \d+:\d\d: (?:clean|not scored)"
+LATER_RESULT = r"\d:\d\d  (?!0:00)\d+:\d\d to "
 
 
 def descendants(pid: int) -> list[int]:
@@ -50,7 +51,7 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
         # Without a seed, it would accept an invitation from another test.
         found.start("drill", "--join", "--seed", "7", *lines, **state)
         if lines:
-            found.until(f"(?m)^  {re.findall(FIRST_RESULT, before)[0]}", "batch 2: ", within_s=BATCHES_DEADLINE_S)
+            found.until(f"(?m)^  {re.findall(FIRST_RESULT, before)[0]}", LATER_RESULT, within_s=BATCHES_DEADLINE_S)
             found.press("C-c")
         else:
             found.until("kinds of lines")

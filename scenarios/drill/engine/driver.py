@@ -24,7 +24,7 @@ from scenarios.drill.trainee.observations import AlertState, BatchObservation, C
 # Text that tells the trainee when or how a command takes effect, such as the two constants below.
 EffectText = str
 APPLIED_IMMEDIATELY = "applied immediately"
-APPLIES_NEXT_BATCH = "applies from the next request batch"
+APPLIES_NEXT_BATCH = "applies to the next requests"
 # Receives the result of an injected fault once it is known.
 ResultCallback = Callable[[str], None]
 

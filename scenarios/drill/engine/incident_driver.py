@@ -352,7 +352,7 @@ class IncidentDriver:
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return APPLIED_IMMEDIATELY
-        return DeferredEffect(f"{APPLIES_NEXT_BATCH}, because no batch is running" if is_live else APPLIES_NEXT_BATCH)
+        return DeferredEffect(APPLIES_NEXT_BATCH)
 
     def _reject_hidden_conflict(self, change: SettingChange, settings: Mapping[str, str]) -> None:
         """Raise `UsageError` if `change` conflicts with a setting that the trainee cannot see."""
@@ -372,7 +372,7 @@ class IncidentDriver:
             self._awaiting_restart.add(name)
         else:
             self._session.submit(f"restart {name}")
-        return "affects only the current request batch"
+        return "affects only the current requests"
 
     def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> EffectText:
         """Submit an instructor's fault command, or queue it until a workload runs, and describe which happened.

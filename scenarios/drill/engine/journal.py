@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from cluster.text.durations import format_minutes
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult, describe_batch
 from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, Pause, Remark, is_repeat_alert
@@ -91,11 +92,11 @@ class Journal:
 
     @property
     def progress(self) -> str:
-        """A one-line summary of the last completed batch and whether another is running."""
-        last = "no completed batch yet"
-        if self.batches:
-            last = f"batch {self.batches[-1].number}: {self._describe(self.batches[-1])}"
-        return f"{last}; next batch running" if self.is_batch_running else last
+        """A one-line summary of the last completed batch."""
+        if not self.batches:
+            return "no results yet"
+        last = self.batches[-1]
+        return f"{format_minutes(last.began_s)} to {format_minutes(last.ended_s)}: {self._describe(last)}"
 
     def announce(self, text: str) -> None:
         """Send a line of text to every listener."""
@@ -110,7 +111,7 @@ class Journal:
         ]
         self.batches.append(result)
         self.is_batch_running = False
-        self.announce(f"batch {result.number}: {self._describe(result)}")
+        self.announce(self.progress)
 
     def add_action(self, record: ActionRecord) -> None:
         self.actions.append(record)

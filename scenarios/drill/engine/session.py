@@ -363,7 +363,7 @@ class DrillSession:
         if self._console.has_accepted_resolve:
             raise UsageError(f"{command}: already accepted; the drill ends once the recovery is confirmed")
         if not self._console.would_accept_resolve:
-            raise UsageError(f"{command}: the service has not recovered yet; try again after a clean request batch")
+            raise UsageError(f"{command}: the service has not recovered yet; wait until it shows no impact")
 
     def add_remark(self, kind: str, text: str, actor: str = "") -> None:
         """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
@@ -508,7 +508,7 @@ class DrillSession:
 
     @property
     def progress(self) -> str:
-        """A one-line summary of the last completed batch and whether another is running."""
+        """A one-line summary of the last completed batch."""
         return self._journal.progress
 
     @property

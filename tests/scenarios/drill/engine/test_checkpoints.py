@@ -115,9 +115,7 @@ async def test_resume_reruns_the_lost_batch_with_the_same_settings(tmp_path: Pat
     shift.restore(before)
     assert shift.settings["fencing"] == "on"
     assert 99 <= shift.journal.now_s() < 100
-    shift.listeners.append(
-        lambda text: shift.perform(DrillAction("over")) if text.startswith(f"batch {QUIET + 2}") else None
-    )
+    shift.listeners.append(lambda text: shift.perform(DrillAction("over")) if text.endswith(": clean") else None)
     with checkpointing(tmp_path, shift, CARD, blind=True, resumed=before):
         log = await shift.run()
     assert shift.driver.ran[0] == QUIET + 2

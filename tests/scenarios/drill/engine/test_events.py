@@ -25,7 +25,7 @@ def test_batch_is_announced_in_the_incidents_unit(tmp_path: Path) -> None:
     for verdict, violations, impact in (("PASS", 0, 12), ("FAIL", 1, 24_783)):
         batch = BatchResult(5, True, 0, 1, verdict, violations, {}, "", truth=GroundTruth(impact=impact))
         session._journal.add_batch(batch, BatchObservation())
-    assert events == ["batch 5: clean", "batch 5: 24,783 users miscounted in the published totals"]
+    assert events == ["0:00 to 0:01: clean", "0:00 to 0:01: 24,783 users miscounted in the published totals"]
     assert session.progress == events[-1]
 
 

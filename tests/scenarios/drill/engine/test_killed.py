@@ -63,7 +63,7 @@ def test_killed_ui_process_leaves_finished_batches_and_no_processes(
     )
     assert front.stderr is not None
     with front, closing(front.stderr) as said:
-        next(line for line in said if "batch 1: " in line)
+        next(line for line in said if " to 0:" in line)
         with closing(ProcessWatcher(below(front.pid))) as family:
             front.send_signal(signal.SIGKILL)
             assert family.still_there() == []
