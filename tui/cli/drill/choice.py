@@ -95,7 +95,7 @@ def find_missing_backend(spec: IncidentSpec) -> str:
 
 
 def is_server_system(slug: str) -> bool:
-    """Return whether SLUG names a server drill or a causes file. The user's incident of the same name takes precedence."""
+    """Return whether SLUG names a server drill or a causes file. The user's incident of that name comes first."""
     from cluster.commands.normalization import match_name
     from scenarios.catalog import builtin_summaries, scan_packs
     from scenarios.drill.servers.systems import CAUSES_SUFFIX, SYSTEMS, normalize_system

@@ -179,8 +179,8 @@ class _Aftermath:
         if before is None or after is None:
             return Statement("requests kept failing")
         if abs(after - before) >= _SHARE_STEP:
-            verb, tone = ("rose", "bad") if after > before else ("fell", "warn")
-            return Statement(f"failures {verb} from {before:.0%} to {after:.0%}", tone)
+            text = f"failures {'rose' if after > before else 'fell'} from {before:.0%} to {after:.0%}"
+            return Statement(text, "bad" if after > before else "warn")
         seconds = range(int(self._began_s), int(min(self._until_s, self._done_s + _WINDOW_S)) - _SPIKE_S + 1)
         peak = max((self._measure(second, second + _SPIKE_S) or 0.0 for second in seconds), default=0.0)
         is_steady = outage.quiet_s == _QUIET_S  # an incident that comes in bursts has peaks of its own

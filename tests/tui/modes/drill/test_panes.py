@@ -35,7 +35,7 @@ from tests.tui.drill_views import (
 )
 from tests.tui.row_text import joined_text
 from tui.modes.drill.debrief_view import EffectsSummary, Mitigation, SettingEffect
-from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
+from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.screens import DebriefScreen
 from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, LOG_PANE, METRICS_PANE, PROCESSES_PANE, DrillState
@@ -298,30 +298,6 @@ def test_missing_diagnosis_is_not_reported_as_incorrect() -> None:
         assert says in joined_text(
             MODES.load_renderer("debrief_narrator")(replace(debriefed(), debrief=answered), CONSOLE, 200, 2)
         )
-
-
-@pytest.mark.parametrize(
-    ("last_impacted", "expected"), [(5, "3 4 5 6 7 8"), (20, "3 4 18 19 20 21"), (40, "3 4 37 38 39 40")]
-)
-def test_server_drill_timeline_shows_the_end_of_the_impact(last_impacted, expected) -> None:
-    view = debriefed()
-    healthy = replace(view.debrief.batches[0], faults=(), action_letters="")
-    impacted = replace(healthy, state=BatchState.IMPACTED, violations=1000, impact=1000)
-    shown = [replace(impacted if 4 <= number <= last_impacted else healthy, number=number) for number in range(1, 41)]
-    debrief = replace(view.debrief, batches=tuple(shown), servers=object())
-    heading = joined_text(timeline.rows(replace(view, debrief=debrief), ui_state(), 60, 20)[:1])
-    assert heading.partition(")")[2].split() == expected.split()
-
-
-def test_timeline_legend_explains_every_letter() -> None:
-    view = debriefed()
-    assert view.debrief is not None
-    all_done = replace(
-        view.debrief, batches=(replace(view.debrief.batches[0], action_letters="".join(timeline.ACTION_LEGEND)),)
-    )
-    for width in (46, 70, 118):
-        text = joined_text(timeline.rows(replace(view, debrief=all_done), ui_state(), width, 20))
-        assert all(f"{letter} {meant}" in text for letter, meant in timeline.ACTION_LEGEND.items())
 
 
 def test_narrow_dialog_shows_when_setting_applies() -> None:

@@ -15,7 +15,6 @@ from tui.state import UiState
 from tui.tools.screenshots.capture import capture_dashboard
 from tui.widgets.drawing.spans import text_of
 
-
 RELEASED = FIRST.parent
 
 

@@ -48,6 +48,7 @@ _LAYOUTS = (
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+    lines: list[Row] = []
     for layout in _LAYOUTS:
         lines = _render(view.debrief, layout, width, ascii=ui.ascii)
         if len(lines) <= height:
