@@ -56,7 +56,10 @@ class Nemesis:
         self._voters = list(voters or nodes)
         self._rng = rng
         order = rng.sample(self._nodes, len(nodes))
-        self._rotations = {kind: itertools.cycle(order) for kind in (*kinds, "one")}
+        self._rotations = {
+            kind: itertools.cycle(target.omit_drivers(order) if kind in ("pause", "kill") else order)
+            for kind in (*kinds, "one")
+        }
         self._commands: dict[str, Iterator[str]] = {}
         for kind in kinds:
             if commands := _list_server_faults(kind, target):

@@ -25,7 +25,7 @@ NO_ROLE_PROBE = "'leader' needs a `role` probe in the server file; name a server
 NO_WORKLOAD = (
     "the lab has no workload client: add a `client` setting to the server file, or use the server's own client"
 )
-_MACHINE_FAULTS = model.Pause | model.Crash | model.Refuse | model.Disk | model.Skew | model.Drift | model.Action
+MachineFault = model.Pause | model.Crash | model.Refuse | model.Disk | model.Skew | model.Drift | model.Action
 # TCP discards copies and damaged segments. `dup` is documented to apply only to UDP.
 _HIDDEN_BY_TCP = select_verbs(lambda verb: verb.message_effect in ("copy", "alter") and verb.verb != "dup")
 
@@ -46,6 +46,13 @@ class TargetKind:
     servers: tuple[Server, ...] = ()
     names: Mapping[NodeId, str] = {}  # of the nodes that have one besides their ID
     actions: Mapping[str, Action] = {}
+    is_application: bool = False  # the server file has drivers or checks
+    drivers: tuple[NodeId, ...] = ()
+    checks: tuple[str, ...] = ()  # the names of the file's own
+
+    def omit_drivers(self, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
+        """Return the nodes that a random fault may strike, unless it affects only the network."""
+        return tuple(node for node in nodes if node not in self.drivers)
 
     def list_owners(self, action: str) -> list[NodeId]:
         return [server.node for server in self.servers if action in server.actions]
@@ -112,6 +119,9 @@ class Servers(TargetKind):
         self.servers = file.servers
         self.names = {server.node: server.name for server in file.servers}
         self.actions = file.actions
+        self.is_application = file.is_application
+        self.drivers = tuple(server.node for server in file.servers if server.is_driver)
+        self.checks = tuple(check.name for check in file.checks)
         self.can_find_leader = any(server.role for server in file.servers)
 
     def build_dialect(self) -> Dialect:
@@ -135,7 +145,7 @@ class Servers(TargetKind):
                 return f"the action {command.name} has no `undo`, so it takes no duration"
         if (
             len(self.servers) == 1
-            and not isinstance(command, _MACHINE_FAULTS)
+            and not isinstance(command, MachineFault)
             and not any(map(is_client_or_port, targets))
         ):
             name = self.servers[0].name

@@ -32,6 +32,7 @@ from cluster.server_file.errors import ServerFileError, quote
 from cluster.server_file.model import (
     Action,
     Allocation,
+    Check,
     Client,
     EachTemplate,
     ExploreOptions,
@@ -41,7 +42,8 @@ from cluster.server_file.model import (
     ServerFile,
 )
 from cluster.server_file.placeholders import ExpansionBudget, build_constants, expand_constants, expand_servers
-from cluster.server_file.tables import FileTable, MembersTable, ReadyTable, RoleTable, ServerTable, Word
+from cluster.server_file.presets import PRESETS
+from cluster.server_file.tables import CheckTable, FileTable, MembersTable, ReadyTable, RoleTable, ServerTable, Word
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_limits import SERVER_PORTS_MAX, SERVERS_MAX
 from cluster.text.patterns import compile_pattern
@@ -74,6 +76,12 @@ _STOP_SIGNALS: Final = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SI
 _RESERVED_ACTION_NAME: Final = re.compile(
     r"all|none|for|partition|cut|isolate|blackhole|latency|loss|dup|reorder|pause|kill|crash|power|skew|drift|disk"
 )
+_CHECK_NAME: Final = re.compile(r"[a-z][a-z0-9_-]{0,59}")
+# Reports list a file's checks beside these, and beside the one that is named after the workload.
+_BUILT_IN_CHECKS: Final = (
+    *("acked", "availability", "expectations", "linearizable"),
+    *("protocol", "recovery", "revisions", "strict", "unknown"),
+)
 _ACTION_TIMEOUT_US: Final[Micros] = 10 * SECOND
 _PATH_BYTES_MAX: Final = 200
 _DISK_BYTES_MIN: Final = 1_000_000
@@ -81,12 +89,12 @@ _DISK_BYTES_MAX: Final = 16_000_000_000
 
 
 class _Group(NamedTuple):
-    """A `[server.NAME]` table with the keys that it inherits, or a setup step. `path` is the path of its file."""
+    """A `[server.NAME]` table with the keys that it inherits, a setup step or a check. `path` is that of its file."""
 
     path: str
     name: str
     table: ServerTable
-    kind: str = "server"  # or "setup"
+    kind: str = "server"  # or "setup" or "check"
 
     def error(self, key: str, reason: str) -> ServerFileError:
         """Build the error for a key of this table, or for the table itself if `key` is ""."""
@@ -128,12 +136,17 @@ def parse_server_file(
     constants = build_constants(text, _resolve_params(path, root.param, params or {}), host or {})
     programs = _create_instances(groups, constants)
     programs = tuple(_add_majority(each, groups, programs) for each in programs)
+    _check_drivers(groups, programs)
+    checks = _parse_checks(path, root.check, workloads)
     network = ExpansionBudget(path).expand("network", root.network, constants)
+    # A setup step or a check probably runs the preset's own client, such as psql.
+    preset_path = tuple(pattern for group in groups.values() if group.table.preset for pattern in group.table.path)
     file = ServerFile(
         path=path,
         workload=workload,
         servers=tuple(program for program in programs if not program.is_setup),
-        setups=tuple(program for program in programs if program.is_setup),
+        setups=tuple(replace(each, path=each.path + preset_path) for each in programs if each.is_setup),
+        checks=tuple(replace(each, path=each.path + preset_path) for each in checks),
         constants=constants,
         names_workload="workload" in document,
         ready_timeout_us=_parse_timeout(path, "ready_timeout", root.ready_timeout),
@@ -141,8 +154,9 @@ def parse_server_file(
         has_private_networks=_parse_choice(network, ("proxies", "private"), path, "network") == "private",
     )
     check_workload(file, file.workload)
-    for server in expand_servers(file, {server.node: _sample_allocation(server) for server in programs}, "run"):
-        _check_expanded(groups[server.group], server)
+    for server in expand_servers(file, {server.node: _sample_allocation(server) for server in file.programs}, "run"):
+        group = _Group(path, server.name, ServerTable(), "check") if isinstance(server, Check) else groups[server.group]
+        _check_expanded(group, server)
     return replace(file, explore=_parse_explore(file, root, workloads, params or {}))
 
 
@@ -236,6 +250,46 @@ def _add_setup_steps(path: str, groups: dict[str, _Group], root: FileTable) -> N
         groups[name] = step
 
 
+def _check_drivers(groups: Mapping[str, _Group], programs: Collection[Server]) -> None:
+    drivers = {each.node: each for each in programs if each.is_driver}
+    for program in programs:
+        group = groups[program.group]
+        if driver := next((drivers[node] for node in program.depends_on if node in drivers), None):
+            raise group.error("depends_on", f"{driver.group} is a driver, and drivers start last; remove it")
+        if program.is_driver and (program.client or program.role or program.members):
+            raise group.error("driver", "a driver cannot have a `client`, `role` or `members` key")
+        if program.is_driver and all(each.is_driver or each.is_setup for each in programs):
+            raise group.error("driver", "the file has only drivers; add the servers that they use")
+
+
+def _parse_checks(path: str, tables: Mapping[str, CheckTable], workloads: Collection[str]) -> tuple[Check, ...]:
+    if len(tables) > SERVERS_MAX:
+        raise ServerFileError(path, "check", f"the file exceeds the limit of {SERVERS_MAX} checks")
+    checks = []
+    for name, table in tables.items():
+        group = _Group(path, name, ServerTable(env=table.env), "check")
+        if not _CHECK_NAME.fullmatch(name):
+            raise group.error(
+                "", "invalid name; use up to 60 lower-case letters, digits, _ and -, starting with a letter"
+            )
+        if name in (*_BUILT_IN_CHECKS, *workloads):
+            raise group.error("", "a built-in check has the same name; rename this one")
+        check = Check(
+            node=f"check-{name}",
+            name=name,
+            group=name,
+            command=_parse_command(group, "command", table.command),
+            cwd=group.to_strings("cwd", [table.cwd])[0],
+            env=_parse_environment(group),
+            path=group.to_strings("path", table.path),
+            install=table.install,
+            within_us=_parse_timeout(path, f"check.{name}.within", table.within),
+            runs_first=table.precheck,
+        )
+        checks.append(check)
+    return tuple(checks)
+
+
 def _reject_common_mistakes(document: dict[str, Any], path: str) -> None:
     """Explain the mistakes that the schema check would report only as a wrong type or a missing key."""
     servers = document.get("server")
@@ -271,6 +325,12 @@ def _resolve_inheritance(
         _check_name(group, "", group.name)
     bases = {name: [] if table.extends is None else [table.extends] for name, table in tables.items()}
     for name in _sort_by_references(groups, "extends", bases):
+        if "preset" in written[name]:
+            preset = _parse_choice(tables[name].preset, PRESETS, path, f"server.{name}.preset")
+            if bases[name] or tables[name].address:
+                raise groups[name].error("preset", "does not apply with `extends` or `address`; remove one of them")
+            table = _inherit(PRESETS[preset].table, replace(tables[name], preset=preset), written[name])
+            groups[name] = _Group(path, name, table)
         for base in bases[name]:
             groups[name] = _Group(path, name, _inherit(groups[base].table, tables[name], written[name]))
     return groups
@@ -370,6 +430,8 @@ def _parse_server(group: _Group, constants: Mapping[str, str]) -> Server:
         user=group.to_strings("user", [table.user])[0],
         stop_signal=_parse_stop_signal(group),
         on_exit=_parse_choice(table.on_exit, ("fail", "restart", "finish"), group.path, f"server.{group.name}.on_exit"),
+        is_driver=table.driver,
+        url=PRESETS[table.preset].url if table.preset and "client" in proxied else "",
         is_setup=group.kind == "setup",
         host=host,
         attached_port=attached_port,

@@ -192,6 +192,8 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         has_disk_faults: Whether its syncs can be delayed or made to fail.
         disk_bytes: The size of the volume that holds its data directory, or 0 if it has no volume.
         on_exit: What follows if it exits on its own: "fail", "restart" or "finish".
+        is_driver: Whether it only uses the application. It runs during the work, and random faults never stop it.
+        url: The template of `{NAME.url}`, if it has a preset.
     """
 
     node: NodeId
@@ -232,11 +234,22 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     aliases: tuple[str, ...] = ()
     on_exit: str = "fail"
     passwords: tuple[str, ...] = ()
+    is_driver: bool = False
+    url: str = ""
 
     def locate(self, program: str) -> str:
         """Return the path of the program of `init` or `command`, or its bare name if it must be found on PATH."""
         is_relative = "/" in program and not program.startswith(("/", "{"))
         return f"{self.cwd}/{program.removeprefix('./')}" if self.cwd and is_relative else program
+
+    def is_finished_by(self, exit_code: int | None) -> bool:
+        """Return whether it stays down after this exit of its own, without failing the run."""
+        return exit_code == 0 and (self.on_exit == "finish" or (self.is_driver and self.on_exit == "fail"))
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether the checks wait for it to finish."""
+        return self.is_driver and self.on_exit == "finish"
 
     @property
     def is_attached(self) -> bool:
@@ -251,6 +264,22 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     def table(self) -> str:
         """The dotted name of its table, such as "server.etcd"."""
         return f"{'setup' if self.is_setup else 'server'}.{self.group}"
+
+
+class Check(Server, frozen=True, kw_only=True):
+    """A command that fails if it prints anything, or exits with an error. Its `node` is "check-NAME".
+
+    Attributes:
+        within_us: How long it may take to become true.
+        runs_first: Whether it must also pass before the work begins (`precheck`).
+    """
+
+    within_us: Micros = 0
+    runs_first: bool = True
+
+    @property
+    def table(self) -> str:
+        return f"check.{self.group}"
 
 
 class ExploreOptions(msgspec.Struct, frozen=True, kw_only=True):
@@ -292,6 +321,11 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     has_private_networks: bool = False
     fallback_reason: str = ""
     explore: ExploreOptions = ExploreOptions()
+    checks: tuple[Check, ...] = ()
+
+    @property
+    def is_application(self) -> bool:
+        return bool(self.checks) or any(server.is_driver for server in self.servers)
 
     @property
     def needs_namespaces(self) -> bool:
@@ -299,7 +333,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def programs(self) -> tuple[Server, ...]:
-        return (*self.servers, *self.setups)
+        return (*self.servers, *self.setups, *self.checks)
 
     @property
     def nodes(self) -> tuple[NodeId, ...]:

@@ -26,6 +26,7 @@ from cluster.server_file.model import (
     PID_MARK,
     Action,
     Allocation,
+    Check,
     Client,
     MembersProbe,
     Probe,
@@ -119,7 +120,7 @@ class _Expander:
         self._lists: dict[str, str] = {}
         self._items: dict[str, dict[NodeId, str]] = {}  # each server's part of those lists
         shared = file.constants | {"run_id": run_id}
-        for server in file.programs:
+        for server in (*file.servers, *file.setups):
             shared[f"{server.name}.data"] = allocations[server.node].data_dir
             shared |= _port_values(allocations[server.node], f"{server.name}.")
         self._key_prefix = f"faultline/{run_id}/" if any(server.is_attached for server in file.servers) else ""
@@ -130,11 +131,18 @@ class _Expander:
             | {"name": server.name, "index": str(server.index), "data": allocations[server.node].data_dir}
             for server in file.programs
         }
-        self._passwords = {server.name: self._expand(server, "password", server.password) for server in file.programs}
+        for check in file.checks:  # it has no directory
+            del self._values[check.node]["data"]
+        self._passwords = {server.node: self._expand(server, "password", server.password) for server in file.programs}
+        urls = {
+            f"{server.name}.url": self._expand(server, "preset", server.url) for server in file.servers if server.url
+        }
         for server in file.programs:
-            known = {f"{other.name}.password": self._passwords[other.name] for other in file.servers if other.password}
+            known = urls | {
+                f"{other.name}.password": self._passwords[other.node] for other in file.servers if other.password
+            }
             if server.password:
-                known["password"] = self._passwords[server.name]
+                known["password"] = self._passwords[server.node]
             self._values[server.node] = known | self._values[server.node]
         for server in file.servers:
             if server.index == 1:
@@ -204,7 +212,7 @@ class _Expander:
             actions={
                 name: self._expand_action(server, f"action.{name}", each) for name, each in server.actions.items()
             },
-            password=self._passwords[server.name],
+            password=self._passwords[server.node],
             ready=server.ready and self._expand_probe(server, "ready", server.ready),
             role=server.role and self._expand_probe(server, "role", server.role),
             members=server.members and self._expand_members(server, server.members),
@@ -296,6 +304,10 @@ class _Expander:
             return f"an `each` template cannot contain {{{name}}}"
         if self._list_items(server, name.removesuffix("...")) is not None and name.endswith("..."):
             return f"{{{name}}} must be a whole argument of a command; elsewhere, omit the dots"
+        if name == "data" and isinstance(server, Check):
+            return f"{unknown}; a check has no directory, so name a server's, as in {{{self._file.names[-1]}.data}}"
+        if rest == "url" and group in self._file.names:
+            return f"{unknown}; only a server with a `preset` has one, so write the URL with {{{group}.PORT.proxy}}"
         if name == "password":
             return f"{unknown}; set the `password` key"
         if group == "env":

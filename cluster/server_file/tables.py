@@ -51,13 +51,21 @@ class ActionTable(msgspec.Struct, frozen=True):
     timeout: str = ""
 
 
-class SetupTable(msgspec.Struct, frozen=True):
+class _ProgramTable(msgspec.Struct, frozen=True):
     command: tuple[Word, ...] = ()
     cwd: str = ""
     env: dict[str, Word] = {}
-    file: dict[str, str] = {}
     install: str = ""
     path: tuple[str, ...] = ()
+
+
+class CheckTable(_ProgramTable, frozen=True):
+    within: str = ""
+    precheck: bool = True
+
+
+class SetupTable(_ProgramTable, frozen=True):
+    file: dict[str, str] = {}
     user: str = ""
     depends_on: tuple[Word, ...] = ()
 
@@ -69,7 +77,9 @@ class ServerTable(SetupTable, frozen=True):
     init: tuple[Word, ...] = ()
     stop: str = ""
     on_exit: str = "fail"
+    driver: bool = False
     extends: str | None = None
+    preset: str = ""
     extra_args: tuple[Word, ...] = ()
     count: Word = 1
     ports: tuple[Word, ...] = ()
@@ -95,6 +105,7 @@ class ExploreTable(msgspec.Struct, frozen=True):
 class FileTable(msgspec.Struct, frozen=True):
     server: dict[str, ServerTable]
     setup: dict[str, SetupTable] = {}
+    check: dict[str, CheckTable] = {}
     param: dict[str, str | int | float | bool] = {}
     explore: ExploreTable = ExploreTable()
     allow_other_users: bool = False

@@ -60,6 +60,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         actions: The names of its actions.
         is_majority_guessed: Whether `needs_majority` is only a guess.
         damaging_actions: Those of its actions that are declared to damage its data.
+        is_driver: Whether it only uses the application.
     """
 
     node: NodeId
@@ -76,6 +77,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     actions: tuple[str, ...] = ()
     is_majority_guessed: bool = False
     damaging_actions: tuple[str, ...] = ()
+    is_driver: bool = False
 
     @property
     def is_attached(self) -> bool:

@@ -51,6 +51,7 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     log_dir: str = ""  # where the nodes' stderr is kept after the run
     consistency: tuple[str, ...] = ()  # the consistency models to check transactions against; empty for the default
     servers: tuple[ServerInfo, ...] = ()  # one per node if the nodes are real servers, such as etcd
+    checks: tuple[str, ...] = ()  # the names of the server file's own checks
 
 
 class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):

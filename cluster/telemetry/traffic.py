@@ -195,6 +195,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
         state_checks: How many cases each check of the nodes' reported state has examined.
         state_notes: Advice on how the state is reported.
         state_gaps: What each of the other checks of that state has lacked so far, and the unsupported operations.
+        answered: With a server file's own checks, how many of the application's requests got a response.
     """
 
     at_us: Micros
@@ -215,6 +216,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
     state_checks: dict[str, int] = {}
     state_notes: tuple[str, ...] = ()
     state_gaps: dict[str, str] = {}
+    answered: int = 0
 
     def count_effects(self, verb: str) -> int:
         """Return the number of messages that faults with this verb have affected (see `LinkTraffic.effects`)."""

@@ -50,14 +50,21 @@ def find_unchecked(view: ClusterView) -> dict[str, str]:
     expected = {} if view.has_user_nodes else dict(_LIVE_GOSSIP_LACKS)
     if view.servers:
         expected["no crashes"] = "no server that faultline started"
-    if len(view.servers) > 1:
-        has_roles = any(server.has_role for server in view.servers)
+    has_roles = any(server.has_role for server in view.servers)
+    if len(view.servers) > 1 and (has_roles or not view.is_application):
         expected["election safety"] = "no leader with a role.term" if has_roles else "no role probe"
     unpublished = {name: lack for name, lack in expected.items() if name not in view.checks}
     # Election safety can be checked from the nodes' messages, too.
     ran = {name for name, check in view.checks.items() if check.checked_count or check.state != "ok"}
     state_gaps = {name: lack for name, lack in view.traffic.counts.state_gaps.items() if name not in ran}
-    return explain_unchecked(counts) | unpublished | state_gaps
+    unfinished = dict.fromkeys(list_pending_checks(view), "no end of the run")
+    return explain_unchecked(counts) | unfinished | unpublished | state_gaps
+
+
+def list_pending_checks(view: ClusterView) -> list[str]:
+    """Return the server file's own checks that have not had their last run."""
+    names = view.lab.checks if view.lab else ()
+    return [name for name in names if name not in view.checks or not view.checks[name].checked_count]
 
 
 def describe_unchecked(lacks: Mapping[str, str], *, is_brief: bool = False) -> str:

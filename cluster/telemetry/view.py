@@ -390,6 +390,11 @@ class ClusterView(msgspec.Struct, frozen=True):
         return () if self.lab is None else self.lab.servers
 
     @property
+    def is_application(self) -> bool:
+        """Whether the lab's server file has drivers or checks."""
+        return bool(self.lab and self.lab.checks) or any(server.is_driver for server in self.servers)
+
+    @property
     def has_members_probe(self) -> bool:
         return any(server.has_members for server in self.servers)
 

@@ -38,6 +38,7 @@ from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.check_names import NO_CRASHES as NO_CRASHES
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import (
+    CheckStatusChanged,
     Event,
     FaultBegan,
     FaultEnded,
@@ -58,7 +59,7 @@ from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
-from cluster.text.phrases import join_words
+from cluster.text.phrases import format_count, join_words
 
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
 RECOVERY: Final = "recovery"  # violated if simulated servers never serve their acknowledged data again
@@ -124,7 +125,7 @@ class UserNodeCheckers(Checkers):
         self._healthy_timeouts = 0
         self._recovered_us: Micros = 0  # in lab time
         self.recovery = RecoveryCheck()
-        self.exits = ExitPolicy(clock, self._has_recent_fault)
+        self.exits = ExitPolicy(clock, self._has_recent_fault, is_application=self._kind.is_application)
         self._process_states: dict[NodeId, str] = {}
         self._outages = OutageFinder()
         self._were_messages_manipulated = False
@@ -168,6 +169,7 @@ class UserNodeCheckers(Checkers):
 
     def handle_event(self, event: Event) -> None:
         self._missed_clients.record(event)
+        self._record_file_check(event)
         if isinstance(event, FaultBegan | FaultEnded | ProcessChanged):
             self.revisions.handle_event(event, self._clock.past_lab_time(event.at_us) - self._opened_us)
         match event:
@@ -194,6 +196,7 @@ class UserNodeCheckers(Checkers):
                 self._terms_seen += 1
             case FaultBegan() if event.kind != "every":  # only the faults that it injects can excuse a failure
                 self._active_fault_ids.add(event.id)
+                self.exits.has_seen_fault = True
                 began_us = self._clock.past_lab_time(event.at_us) - self._opened_us
                 self._outages.faults.setdefault(event.id, replace(event, at_us=began_us))
                 self._has_nemesis_acted |= event.by == NEMESIS
@@ -206,6 +209,11 @@ class UserNodeCheckers(Checkers):
                 self._outages.healed_us[event.id] = self.recovery.healed_us
                 self._partitions.record_ended(event.id)
                 self.idle_faults.record_ended(event.id)
+
+    def _record_file_check(self, event: Event) -> None:
+        """Store the status of one of the server file's own checks, which the router runs and publishes."""
+        if isinstance(event, CheckStatusChanged) and event.check_name in self._kind.checks:
+            self._statuses[event.check_name] = (event.state, event.evidence, event.checked_count)
 
     def _report_overlap(self, overlap: Overlap) -> None:
         kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
@@ -369,6 +377,11 @@ class UserNodeCheckers(Checkers):
 
     def _explain_vacuity(self, checker_reason: str) -> str:
         """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
+        if self._kind.checks and (answered := self._traffic.answered) < SUCCESSES_MIN:
+            whose = " from the drivers" if self._kind.drivers else ""
+            count = f"only {format_count(answered, 'request')}{whose} got" if answered else f"no request{whose} got"
+            advice = "" if self._is_simulated else ", and only those to a {PORT.proxy} port count"
+            return f"{count} a response; at least {SUCCESSES_MIN} are needed{advice}"
         if not self._options.workload:
             return self.election_failure or self._describe_missing_fault()
         if self._unsupported:
@@ -412,7 +425,7 @@ class UserNodeCheckers(Checkers):
             for overlap in self._overlaps.confirmed
         ]
         notes += [*self._missed_clients.describe_unconfirmed(), *self._traffic.state_notes, *self.exits.list_notes()]
-        if not self._options.workload:
+        if not (self._options.workload or self._kind.checks):
             notes.append("no workload ran, so no client history was checked")
         notes += self.idle_faults.describe_unconfirmed()
         if self._partitions.has_partitions and not self._traffic.node_messages:

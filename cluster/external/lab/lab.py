@@ -36,6 +36,7 @@ from cluster.external.lab.router_link import RouterLink
 from cluster.external.lab.target import Program
 from cluster.external.nemesis import Nemesis
 from cluster.external.protocol import control
+from cluster.external.servers.checks import SETTLE_US, describe_unfinished
 from cluster.external.targets import kind_of
 from cluster.processes.limits import describe_full_disk
 from cluster.processes.owner import ProcessOwner
@@ -158,6 +159,7 @@ class UserNodeLab(Lab):
             consistency=self.options.consistency,
             program=self.target.description[:LINE_CHARS_MAX],
             servers=self.target.server_infos,
+            checks=tuple(check.name for check in self.target.checks),
             log_dir=os.fspath(self.launcher.log_dir),
         )
 
@@ -196,6 +198,8 @@ class UserNodeLab(Lab):
             return
         self._enter_phase(traffic.PHASE_RUNNING)
         self.workload.set_rate(self.workload.rate)
+        for node in self.target.drivers:
+            self.launcher.start_node(node, "started")
         if self.options.duration_us:
             self._schedules.append(self.tasks.create_task(self._finish_after_delay(self.options.duration_us)))
         if self.options.nemesis:
@@ -204,7 +208,9 @@ class UserNodeLab(Lab):
     async def _start_nodes(self) -> None:
         """Start each node and setup step after its dependencies, and wait for all. The router reports a slow node."""
         programs = {
-            name: each for name, each in self.target.programs.items() if not (each.is_adapter or each.is_action)
+            name: each
+            for name, each in self.target.programs.items()
+            if not (each.is_adapter or each.is_action or name in self.target.drivers)
         }
         waiting = [name for name in programs if name not in self.target.attached]
 
@@ -278,12 +284,29 @@ class UserNodeLab(Lab):
     async def _run_final_checks(self) -> None:
         await self.actions.finish(self.options.init_timeout_us)
         await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
+        if self.target.drivers or self.target.checks:
+            await self._end_drivers()
         response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
             notes = [*response.text.splitlines(), *self._disk_exits.list_notes(), *self._describe_omissions()]
             await self.checkers.finish([*notes, *self.target.notes])
             if self.phase == traffic.PHASE_FINISHING:
                 self._enter_phase(traffic.PHASE_FINISHED)
+
+    async def _end_drivers(self) -> None:
+        await self.clock.sleep(SETTLE_US)
+        awaited = [server for server in self.target.servers if server.is_awaited]
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self.options.init_timeout_us / SECOND):
+                await self.fleet.wait_for_exit(server.node for server in awaited)
+        for driver in awaited:
+            if self.fleet.has_process(driver.node):
+                self.checkers.report_problem(describe_unfinished(driver, self.options.init_timeout_us))
+        self.launcher.held_down.update(self.target.drivers)
+        for node in self.target.drivers:
+            self.launcher.stop_node(node, "the work ended")
+        await self.fleet.wait_for_exit(self.target.drivers)
+        await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
 
     def _describe_omissions(self) -> list[str]:
         """Return a note for each log that the rate limits cut short in the recording."""
@@ -458,7 +481,7 @@ class UserNodeLab(Lab):
             detail = ViolationDetail(exit=exit, hint=hint)
             text += f"; {hint}" if hint else ""
             self.checkers.report_problem(control.Problem(exit.process, self.target.crash_kind, text, detail=detail))
-        elif server and server.on_exit == "restart":
+        elif server and not server.is_finished_by(exit.exit_code):
             self._restarting.add(exit.process)
             self.tasks.create_task(self._restart_after_exit(exit.process))
 

@@ -96,6 +96,7 @@ class UserNodeLauncher(ProcessLauncher):
             records_stdin=bool(self._spec.record),
             names={process: program.name for process, program in self.target.programs.items()},
             servers=self.target.servers,
+            checks=self.target.checks,
             volumes_dir=str(self._volumes_dir),
             proxies=tuple(
                 (server.node, port.name, port.proxy_port, port.port, port.host, server.is_attached)

@@ -16,7 +16,7 @@ from cluster.core.types import NodeId
 from cluster.external.protocol.control import ProblemKind, ServerSetup, adapter_process_name
 from cluster.runtime.platform import sync_calls
 from cluster.server_file.host import switches_user, with_search_path
-from cluster.server_file.model import Allocation, Server, ServerFile
+from cluster.server_file.model import Allocation, Check, Server, ServerFile
 from cluster.server_file.passwords import mask_passwords
 from cluster.server_file.placeholders import expand_servers
 from cluster.supervisor.launcher import LabResources
@@ -56,7 +56,7 @@ class Target(NamedTuple):
         crash_kind: How a node's exit during the run is reported.
         startup_name: What errors call the time before a node is ready.
         starting_error, finished_error: The responses to a command before and after the run.
-        servers: The servers, with their placeholders expanded.
+        servers, checks: Those of the server file, with their placeholders expanded.
         server_infos: The same servers, as telemetry describes them.
         notes: Remarks for the final report.
     """
@@ -71,6 +71,11 @@ class Target(NamedTuple):
     servers: tuple[Server, ...] = ()
     server_infos: tuple[ServerInfo, ...] = ()
     notes: tuple[str, ...] = ()
+    checks: tuple[Check, ...] = ()
+
+    @property
+    def drivers(self) -> list[NodeId]:
+        return [server.node for server in self.servers if server.is_driver]
 
     @property
     def attached(self) -> list[NodeId]:
@@ -100,6 +105,8 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
     free_ports = iter(resources.server_ports)
     allocations = {server.node: _allocate(server, resources.nodes_dir, free_ports) for server in file.programs}
     expanded = [with_search_path(server, file.constants) for server in expand_servers(file, allocations, resources.run)]
+    checks = tuple(each for each in expanded if isinstance(each, Check))
+    expanded = [each for each in expanded if not isinstance(each, Check)]
     servers = tuple(server for server in expanded if not server.is_setup)
     programs = {}
     for server in expanded:
@@ -136,6 +143,7 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
         starting_error="the servers are still starting: wait until all are ready",
         finished_error="the run has finished: use 'get' or your own client to inspect the servers",
         servers=servers,
+        checks=checks,
         server_infos=tuple(describe_server(server, allocations[server.node]) for server in servers),
         notes=(f"the servers share the host's network and disk, because {reason}",) if reason else (),
     )
@@ -181,4 +189,5 @@ def describe_server(server: Server, allocation: Allocation) -> ServerInfo:
         has_members=server.members is not None,
         actions=tuple(server.actions),
         damaging_actions=tuple(name for name, action in server.actions.items() if action.effect == "damage"),
+        is_driver=server.is_driver,
     )

@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
-from cluster.server_file.model import Server
+from cluster.server_file.model import Check, Server
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.events import Event, FaultBegan
 from cluster.telemetry.history_line import HistoryLine
@@ -32,7 +32,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         pipes_path: The socket over which each new node process passes its pipes to the router.
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
         names: The name of each process in messages and log files, by process name.
-        servers: The servers, with placeholders such as `{data}` in their configuration replaced by values.
+        servers, checks: Those of the server file, with placeholders such as `{data}` replaced by values.
         volumes_dir: The directory with the servers' volumes, each of which is named after its node.
         proxies: The fields of a proxy `Route` for each proxied port.
     """
@@ -48,6 +48,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     records_stdin: bool = False
     names: dict[str, str] = {}
     servers: tuple[Server, ...] = ()
+    checks: tuple[Check, ...] = ()
     volumes_dir: str = ""
     proxies: tuple[tuple[NodeId, str, int, int, str, bool], ...] = ()
 
@@ -147,7 +148,7 @@ class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """A request that gets its response once the test clients are ready and there is a leader.
+    """A request that gets its response once the test clients are ready, there is a leader, and the checks have run.
 
     The wait for a leader has a timeout.
     """

@@ -62,6 +62,7 @@ class ServerConnection(Relay):
         self._dialing: asyncio.Task[None] | None = None
         self._is_closed = False
         self._has_reached_target = False
+        self._has_request = False  # that the target has not yet answered
         self._droppers: dict[RelayEnd, PacketDropper] = {}
         self._remaining_bytes: dict[RelayEnd, dict[LinkFault, int]] = {self.caller_end: {}, self.target_end: {}}
         self._is_selected: dict[int, bool] = {}  # by fault ID
@@ -164,6 +165,8 @@ class ServerConnection(Relay):
                     return
         link = self._link_from(end)
         link.count_read(len(data))
+        link.counters.responses += self._has_request and end is self.target_end
+        self._has_request = end is self.caller_end
         if link.truncations and (allowed_bytes := self._count_toward_limits(end, len(data))) is not None:
             super().on_data(end, data[:allowed_bytes])
             end.close()  # the opposite socket is closed after the data

@@ -1,4 +1,4 @@
-"""`ServerCluster`: the probes, roles, states and workload of a server file, which real time and simulation share."""
+"""`ServerCluster`: the probes, states, checks and workload of a server file, which real time and simulation share."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.loop import TICK_US
+from cluster.external.servers.checks import ApplicationChecks
 from cluster.external.servers.exceptions import LoggedExceptions
 from cluster.external.servers.link_sampler import LinkSampler
 from cluster.external.servers.monitor import ServerMonitor, explain_ports
@@ -49,6 +50,7 @@ class ServerCluster:
         explain_network: Callable[[], str] = str,
         list_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
         list_udp_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
+        list_links: Callable[[], Sequence[LinkCounters]] = tuple,
     ) -> None:
         self._spec = spec
         self._clock = clock
@@ -60,6 +62,7 @@ class ServerCluster:
         self.exceptions = LoggedExceptions(spec.servers)
         self._starting: dict[NodeId, StartupLog] = {}  # the running servers that are not ready yet
         self._links = LinkSampler()
+        self._checks = ApplicationChecks(spec, clock, outbox, list_links)
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         groups = {server.node: server.group for server in spec.servers}
         aliases = {alias: server.node for server in spec.servers for alias in (*server.aliases, server.name)}
@@ -138,7 +141,7 @@ class ServerCluster:
 
         The workload's clients must be ready. Also wait for a leader, for each server's first role probe and for a peer
         in each members probe, but for at most `_FIRST_LEADER_TIMEOUT_US`. For the leader, `leader_timeout_us` can
-        raise that limit.
+        raise that limit. Then run the checks for the first time.
         """
         leader_deadline_us = self._clock.lab_us + leader_timeout_us
         deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.options.init_timeout_us)
@@ -162,14 +165,16 @@ class ServerCluster:
                 f"{self._explain_network()}"
             )
             self._outbox.report_problem("", "no leader", text, ProblemKind.WARNING)
+        await self._checks.run_first()
 
     async def finish(self, running: Container[NodeId]) -> None:
-        """Give the last warnings, as for a server that does not work again. The caller keeps `running` up to date."""
+        """Warn about each server that does not work again, and run the checks. The caller updates `running`."""
 
         async def check(node: NodeId) -> None:
             await self.monitors[node].check_recovery(partial(self.workload.try_read, node), lambda: node in running)
 
         await asyncio.gather(*map(check, self.monitors))
+        await self._checks.run_last()
         self.states.finish()
         self.states.report_unusable_code()
 
@@ -182,6 +187,7 @@ class ServerCluster:
             counts,
             state_gaps=counts.state_gaps | self.workload.list_unchecked(),
             nodes=tuple(self._describe_server(node, counts.links) for node in self._spec.nodes),
+            answered=self._checks.count_answered(),
             late=clients.late,
             timeouts=clients.timeouts,
             stale_leaders=self.roles.stale_leaders,

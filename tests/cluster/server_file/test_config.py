@@ -35,7 +35,7 @@ def expand(file):
             ports={name: number * 1000 + index for index, name in enumerate(server.ports)},
             proxy_ports={name: number * 1000 + 500 + index for index, name in enumerate(server.proxied)},
         )
-        for number, server in enumerate(file.servers, 1)
+        for number, server in enumerate(file.programs, 1)
     }
     return expand_servers(file, allocations, "run.7")
 
@@ -403,3 +403,37 @@ def test_unusable_expansion_names_the_key(text, message):
 def test_common_mistake_is_explained(line, advice):
     with pytest.raises(UsageError, match=advice):
         parse(f'[server.db]\ncommand = ["a"]\n{line}')
+
+
+DRIVER = '[server.shop]\ncommand = ["shop"]\ndriver = true\n'
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        (DRIVER, "server.shop.driver: the file has only drivers"),
+        (DRIVER + DB + 'depends_on = ["shop"]', "server.db.depends_on: shop is a driver"),
+        (DB + '[check.recovery]\ncommand = ["a"]', "check.recovery: a built-in check has the same name"),
+        (DB + "[check.a]", "check.a.command: a program is required"),
+        (DB + '[check.a]\ncommand = ["a"]\nwithin = "soon"', "check.a.within: expected a duration"),
+        (DB + '[check.a]\ncommand = ["cat", "{data}/a"]', "a check has no directory"),
+        (DB + '[check.a]\ncommand = ["psql", "{db.url}"]', "only a server with a `preset` has one"),
+        ('server.db.preset = "postgresql"', "server.db.preset: unknown value"),
+        (DB + '[server.b]\npreset = "redis"\nextends = "db"', "server.b.preset: does not apply with `extends`"),
+    ],
+)
+def test_invalid_driver_check_or_preset_is_rejected(text, error):
+    with pytest.raises(ServerFileError, match=re.escape(error)):
+        parse(text)
+
+
+def test_table_extends_its_preset():
+    cache, check = expand(
+        parse(
+            '[server.cache]\npreset = "redis"\nextra_args = ["--maxmemory", "9mb"]\n'
+            '[check.cache]\ncommand = ["redis-cli", "-u", "{cache.url}"]\nenv.A_PASSWORD = "hunter22"'
+        )
+    )
+    assert cache.command[-4:] == ("--appendfsync", "always", "--maxmemory", "9mb")
+    assert check.command[-1] == "redis://127.0.0.1:1500"
+    assert "hunter22" in check.masked

@@ -82,7 +82,8 @@ class Page:
             parts += ["<h2>State</h2>", self._table([("", f"{fact.end:.4f} s", fact.text) for fact in facts])]
         if run.result.witness:
             parts += ["<h2>Witness</h2>", self._pre(self._name("\n".join(run.result.witness))), *self._draw(cited)]
-        parts += self._render_latencies(moments)
+        if run.operations or not run.view.is_application:
+            parts += self._render_latencies(moments)
         parts += ["<h2>Versions</h2>", self._table(self._list_versions())]
         parts += [f"<h2>{self._escape(name)}</h2>{self._pre(text)}" for name, text in self.sources.items() if text]
         parts += self._render_logs(story, witness, moments)
@@ -214,6 +215,7 @@ class Page:
             else:
                 rows.append(("event", "…", "", f"lines omitted: {len(list(group))}"))
         subject = "the story's events, which are bold" if story else "the witness, the faults and the leader changes"
+        subject = "the faults" if run.view.is_application and not (story or run.leaders) else subject
         yield f"<h2>Logs</h2><p>The lines around {subject}. A timestamp within a line is the program's own.</p>"
         yield _note_omitted(run.skipped_lines, "lines above the recording's limits")
         yield self._table(rows, "log", _LOG_BYTES_MAX)

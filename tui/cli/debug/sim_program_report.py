@@ -136,7 +136,10 @@ def _name_servers(failure: FailureGroup, text: str) -> str:
 def _describe_system(report: ProgramReport) -> str:
     if report.plan.exploration:
         return f"{report.program.command}, with varied settings"
-    nodes = format_count(len(report.plan.nodes), kind_of(report.plan.options.servers).node_noun)
+    kind = kind_of(report.plan.options.servers)
+    if kind.is_application and not report.plan.options.workload:
+        return report.program.command
+    nodes = format_count(len(report.plan.nodes), kind.node_noun)
     return f"{nodes} of {report.program.command}, workload {report.plan.options.workload or 'none'}"
 
 
@@ -159,13 +162,19 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
         rows.append(
             ("outage", f"seed {totals.outage_seed}: no {outage.operation} succeeded for {length}, during {faults}")
         )
-    return rows + _state_check_rows(totals.state_checks)
+    return rows + _state_check_rows([*kind_of(report.plan.options.servers).checks, *totals.state_checks])
+
+
+def _describe_work(outcome: ProgramOutcome) -> str:
+    if kind_of(outcome.setup.options.servers).checks and not outcome.started:
+        return format_count(outcome.answered, "answered request")
+    return format_count(len(outcome.started), "operation")
 
 
 def _run_rows(run: Sequence[FailureGroup]) -> list[Row]:
     failure, *others = run
     outcome = failure.smallest
-    size = f"{format_count(len(outcome.started), 'operation')}, {format_count(len(outcome.injected), 'fault')}"
+    size = f"{_describe_work(outcome)}, {format_count(len(outcome.injected), 'fault')}"
     count = f"; found in {failure.count:,} seeds" if failure.count > 1 else ""
     rows = [
         *_note_rows(failure),
@@ -225,7 +234,10 @@ def _summary_rows(totals: ProgramTotals, *, has_messages: bool, is_adaptive: boo
         yield "length", f"{' to '.join(lengths)} s per seed"
         for reason, count in totals.extensions.items():
             yield "", f"{format_count(count, 'seed')} waited {_AWAITED[reason]}"
-    yield "operations", f"{totals.operations:,} invoked, {totals.succeeded:,} succeeded"
+    if totals.answered and not totals.operations:
+        yield "requests", f"{totals.answered:,} answered"
+    else:
+        yield "operations", f"{totals.operations:,} invoked, {totals.succeeded:,} succeeded"
     if has_messages:
         yield "messages", f"{totals.messages:,} sent, {totals.dropped:,} dropped"
     yield "faults", ", ".join(f"{count:,} {kind}" for kind, count in sorted(totals.faults.items())) or "none"
@@ -255,7 +267,7 @@ def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) 
         rows.append(("  found in", f"{format_count(failure.count, 'seed')}: {seeds}{more}"))
     latency_ms = setup.options.latency_us / MS
     size = [
-        format_count(len(outcome.started), "operation"),
+        _describe_work(outcome),
         format_count(len(outcome.injected), "fault"),
         *([format_count(outcome.messages, "message")] if has_messages else []),
     ]

@@ -57,7 +57,8 @@ def format_own_report(
     lab = view.lab
     assert lab is not None, "a session begins with `LabOpened`"
     nodes = format_count(len(lab.nodes), "server" if view.servers else "node")
-    heading = (f"{nodes} of {lab.program}", f"workload {lab.workload or 'none'}", f"seed {lab.seed}")
+    workload = [] if view.is_application and not lab.workload else [f"workload {lab.workload or 'none'}"]
+    heading = (f"{nodes} of {lab.program}", *workload, f"seed {lab.seed}")
     is_violated = any(check.state == "violated" for check in view.checks.values())
     can_explain = is_violated and recording and not view.servers  # a recording of servers has no messages
     why_command = _format_why_command(recording) if can_explain else ""
@@ -114,6 +115,7 @@ def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
         *[("(manual)", f"{each.text}, at {format_time(reporter, each.at_us)}") for each in view.traffic.interventions],
         *_warning_rows(report),
         *([("operations", format_operations(reporter.operations))] if has_workload else []),
+        *([("requests", f"{counts.answered:,} answered")] if view.lab and view.lab.checks else []),
         *([("timeouts", f"{counts.timeouts}, with {counts.late} late responses")] if counts.timeouts else []),
         *([] if view.servers else [_message_row(report)]),
         *_quantile_rows(result.metrics, "latency"),

@@ -24,7 +24,7 @@ from tui.state import UiState
 # The names of the built-in lab's actions that also apply to user-supplied nodes.
 _SHARED_ACTION_NAMES = (
     *("create-partition", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
-    *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
+    *("workload", "freeze", "to-leader", "mark", "filter", "inspect", "live", "faults"),
     *("all-events", "adjacent-card", "layout", "command", "look-command"),
 )
 # Help texts that replace the built-in lab's, by action name.
@@ -222,6 +222,15 @@ SERVER_ACTIONS = (
         keywords="ask why a server was suspected or elected",
         order=-2,
     ),
+)
+APPLICATION_ACTIONS = tuple(
+    with_descriptions(
+        (action for action in SERVER_ACTIONS if action.name not in ("raft", "to-leader", "why-suspected")),
+        {
+            "create-partition": "Partition the marked servers from the others. Their connections stall.",
+            "final-check": "End the run: heal all faults, stop the drivers, and run the checks.",
+        },
+    )
 )
 MEMBERS_ACTIONS = (
     *with_descriptions(

@@ -159,6 +159,19 @@ def legend(ui: UiState, kind: LabKind) -> Legend:
     return {**sections, "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else sections
 
 
+def application_legend(ui: UiState) -> Legend:
+    """Return the legend for an application, which has no leader, no term and no rumor."""
+    sections = legend(ui, LabKind.SERVERS)
+    if "Servers" in sections:
+        sections["Servers"] = [
+            node_symbol("follower", "running"),
+            *(node_symbol(state) for state in ("paused", "dead")),
+            node_symbol("starting", "starting, or a driver that is waiting or has finished"),
+            *(each for each in sections["Servers"] if each.glyph in ("▸ •", "A B", "id")),
+        ]
+    return {name: symbols for name, symbols in sections.items() if name not in ("Picture", "Summary bar")}
+
+
 def members_legend(ui: UiState) -> Legend:
     """Return the legend for servers that have a members probe."""
     if ui.screen in ("faults", "raft"):

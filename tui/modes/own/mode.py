@@ -97,6 +97,18 @@ class ServersMode(UserNodeMode):
         return ServersController(context)
 
 
+class ApplicationMode(ServersMode):
+    """Omits everything about leaders, for a server file that has drivers or checks, and no role probe."""
+
+    screens = {name: screen for name, screen in ServersMode.screens.items() if name != "raft"}
+    actions = keys.APPLICATION_ACTIONS
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.own.legend import application_legend
+
+        return super().help(ui)._replace(legend=application_legend(ui))
+
+
 class MembersMode(ServersMode):
     """Adds the suspicion matrix and the Gossip screen, for servers that have a members probe."""
 

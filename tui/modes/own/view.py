@@ -67,8 +67,24 @@ def find_leader(view: ClusterView) -> NodeId | None:
     return next((term.node for term in reversed(view.leader_terms) if not term.ended_us), None)
 
 
+def describe_idle_driver(view: ClusterView, node: NodeId) -> str:
+    """Return "waiting" or "finished" for a driver that is down because of neither a fault nor an error, or else ""."""
+    server = find_server(view, node) if view.nodes[node].process == "down" else None
+    if server is None or not server.is_driver:
+        return ""
+    is_killed = any(
+        each.fault.kind in ("crash", "stop") and node in each.fault.targets for each in view.faults.values()
+    )
+    last_exit = next((each for each in reversed(view.exits) if each.process == node), None)
+    if is_killed or (last_exit and last_exit.exit_code != 0):
+        return ""
+    return "finished" if view.nodes[node].epoch else "waiting"
+
+
 def display_state(view: ClusterView, node: NodeId) -> str:
     """Return "dead", "paused", "starting", `UNRESPONSIVE`, "leader", "stale", "candidate" or "follower"."""
+    if describe_idle_driver(view, node):  # it is as dim as a starting node, because nothing is wrong
+        return "starting"
     if not _is_running(view, node):
         return _DISPLAY_STATE_BY_PROCESS_STATE[view.nodes[node].process]
     if (role := _reported_role(view, node)) == "leader":
@@ -93,6 +109,8 @@ def names_in_state(view: ClusterView, *states: str) -> list[str]:
 
 def name_state(view: ClusterView, node: NodeId) -> str:
     """Name a node's state, in its own words if it reports a role."""
+    if idle := describe_idle_driver(view, node):
+        return idle
     state = display_state(view, node)
     traffic = traffic_of(view, node)
     if state in ("candidate", "follower") and not traffic.role:

@@ -36,6 +36,11 @@ _Cited = list[tuple[CitedOperation, Operation]]
 def describe_violation(records: StoryRecords, view: ClusterView, status: CheckStatusChanged) -> FailureStory:
     """Return a story with only the proof. If the records lack one, its only line is the checker's report."""
     check = status.check_name
+    if view.lab and check in view.lab.checks:
+        # Any fault of the run can have done what the check finds at its end.
+        text = f"the check {check} fails"
+        line = StoryLine(status.at_us, "check", (), text, is_wrong=True, requested_us=view.lab.at_us + 1)
+        return FailureStory(check, status.evidence, (line,))
     operations = records.list_operations()
     if (proof := records.state_violations.get(check)) and proof.facts:
         return _describe_states(proof, operations)

@@ -142,4 +142,4 @@ class Focus:
 
 def _find_start_us(line: StoryLine) -> Micros:
     # Nothing records what led up to an exit or to a checker's report.
-    return line.at_us - _AFTERMATH_US if line.kind in ("exit", "check") else line.requested_us or line.at_us
+    return line.requested_us or (line.at_us - _AFTERMATH_US if line.kind in ("exit", "check") else line.at_us)

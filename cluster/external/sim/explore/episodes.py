@@ -44,7 +44,7 @@ class EpisodePlanner:
         exploration: Exploration,
         rng: SeededRng,
     ) -> None:
-        self._nodes = nodes
+        self._nodes = target.omit_drivers(nodes)
         self._target = target
         self._rng = rng
         self._outages = [kind for kind in kinds if kind in OUTAGE_KINDS]

@@ -214,6 +214,8 @@ def check_servers(repro: ProgramRepro, program: Program) -> None:
             f"{file.path} does not match the repro, which needs the servers {', '.join(outline.names)} "
             f"with the ports, clients, role probes and actions that they had in {outline.path}"
         )
+    if repro.finding.check in {each.name for each in outline.checks} - {each.name for each in file.checks}:
+        raise UsageError(f"{file.path} lacks [check.{repro.finding.check}], which is the check that this repro failed")
     given = {word.partition("=")[0] for word in program.identity.options}
     defaults = {name: value for name, value in list_params(file).items() if name not in given}
     for word in repro.program.options:

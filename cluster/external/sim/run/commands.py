@@ -29,7 +29,7 @@ from cluster.external.sim.disk.machine import CRASH_AIMS, CrashAim
 from cluster.external.sim.run.parts import Actions, Nodes, RunEngine, find_earlier
 from cluster.external.sim.run.strikes import StrikeQueue, shorten_fault
 from cluster.external.sim.setup import ProgramSetup, parse_lines
-from cluster.external.targets import kind_of
+from cluster.external.targets import MachineFault, kind_of
 from cluster.faults.fault_table import ActiveFault, FaultTable, describe_ended
 from cluster.faults.plan import partition_sides
 from cluster.sim.rng import SeededRng
@@ -204,6 +204,8 @@ class CommandRunner(Generic[_StrikerT]):
         command: BaseCommand = execution.command
         roster = build_roster(self._events.view, SeededRng(self._setup.seed, execution.at_us).randrange(1 << 30))
         roster = replace(roster, leader=roster.leader or self.striker.find_leader())
+        if execution.is_random and isinstance(command, MachineFault):
+            roster = replace(roster, nodes=kind_of(self._setup.options.servers).omit_drivers(roster.nodes))
         if execution.is_random and roster.leader is None and roster.running:
             roster = replace(roster, leader=roster.running[roster.draw % len(roster.running)])
         is_numbered = self._setup.numbers_repetitions and not execution.is_random

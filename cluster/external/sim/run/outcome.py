@@ -12,6 +12,7 @@ import msgspec
 from cluster.causes.own.diagnosis import UNRECOVERED, VACUOUS
 from cluster.check.violation import UNKNOWN
 from cluster.commands.script import ScriptLine
+from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.external.lab.recovery import RECOVERY_MAX_US
 from cluster.external.sim.run.reach import Situation
@@ -104,6 +105,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         situations, milestones: See `ReachCounter`.
         risky_points: See `PointStriker.count_strikes`.
         dead_thread, checks: See `qualify_pass`.
+        answered: See `TrafficCounted`.
     """
 
     setup: ProgramSetup
@@ -156,6 +158,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     risky_points: dict[str, int] = {}
     dead_thread: str = ""
     checks: frozenset[str] = frozenset()
+    answered: int = 0
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""
@@ -176,6 +179,10 @@ def name_crash(evidence: str, secrets: Sequence[str]) -> str:
 def format_hang(seed: int, finding: Finding) -> str:
     """Return the error message for a hung node, followed by its stack."""
     return "\n  ".join((f"seed {seed}, {finding.evidence}", *finding.witness))
+
+
+class PrecheckFailed(UsageError):
+    """A check of the server file failed before the work began."""
 
 
 class RunStopped(Exception):

@@ -185,6 +185,7 @@ class Run(ABC):
             kind=traffic.KIND_USER_NODES,
             workload=setup.options.workload,
             consistency=setup.options.consistency,
+            checks=self._launcher.kind.checks,
             program=(os.path.basename(runtime.program) or shlex.join(runtime.command))[:LINE_CHARS_MAX],
         )
 
@@ -387,6 +388,7 @@ class Run(ABC):
             cost=self._estimate_cost(has_hung=undecided is not None and undecided.code == HANG),
             dropped=view.traffic.counts.dropped,
             succeeded=self._checkers.stats.counts["ok"],
+            answered=view.traffic.counts.answered,
             started=tuple(self._started),
             cited=self._invocations.select(cited),
             related=self._invocations.select(cited | self._invocations.find_writes(cited)),
@@ -428,6 +430,9 @@ class Run(ABC):
         return cost + (_HANG_COST if has_hung else 0)
 
     def _find_undecided(self, result: FinalResult) -> Finding | None:
+        for name in self._launcher.kind.checks:
+            if (check := self._events.view.checks[name]).state == UNKNOWN:
+                return Finding(UNKNOWN, "", f"{name}: {check.evidence}")
         if result.status.state != UNKNOWN or result.vacuous_reason:
             return None
         return Finding(UNKNOWN, "", f"{self._setup.options.workload}: {result.status.evidence}")

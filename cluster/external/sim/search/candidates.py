@@ -23,7 +23,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
-from cluster.external.sim.run.outcome import ProgramOutcome, RunStopped
+from cluster.external.sim.run.outcome import PrecheckFailed, ProgramOutcome, RunStopped
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import ProgramSetup
 from cluster.runtime.process_pool import process_pool
@@ -145,5 +145,5 @@ def _run(launcher: Launcher, candidate: Candidate, lease: str = "") -> ProgramOu
 
     try:
         return run_program(launcher._replace(cutoff=candidate.cutoff), candidate.setup, watch=watch)
-    except EnvironmentFailed:  # a node that fails to start has another bug
+    except (EnvironmentFailed, PrecheckFailed):  # a node that fails to start has another bug
         return None

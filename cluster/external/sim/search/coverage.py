@@ -61,6 +61,8 @@ def measure_coverage(plan: SweepPlan, totals: ProgramTotals) -> Coverage | None:
         impossible |= {Situation.TEARABLE_WRITE, Situation.TORN_WRITE}
     if len(exploration.find_largest_cluster(plan.nodes)) == 1:
         impossible |= {Situation.FAILOVER, Situation.MISSED_ACTION}
+    if target.is_application and not target.can_find_leader:
+        impossible.add(Situation.FAILOVER)
     situations = [each for each in Situation if totals.situations[each] or each not in impossible]
     return Coverage(
         situations={each.value: totals.situations[each] for each in situations},

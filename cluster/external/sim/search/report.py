@@ -160,6 +160,8 @@ def _list_failover_notes(plan: SweepPlan, totals: ProgramTotals) -> list[str]:
     kind = kind_of(plan.options.servers)
     if len(kind.servers) < 2 or not plan.fault_kinds or totals.leader_changes or totals.failovers:
         return []
+    if kind.is_application and not kind.can_find_leader:
+        return []
     if plan.exploration and kind.can_find_leader:  # its coverage says so, and its seeds may have had only one server
         return []
     if totals.leader_changes is None:

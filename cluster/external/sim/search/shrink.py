@@ -131,6 +131,11 @@ class Shrinker:
         finding = failing.find(kind)
         # These checks run all the time, and have only one kind of finding.
         self.is_live = bool(finding and finding.is_of_state) or kind[0] in ("linearizable", NO_CRASHES)
+        # A check that can pass only after the work would fail in any run that is too short.
+        file = failing.setup.options.servers
+        checks = file.checks if file else ()
+        needs_work = any(check.name == kind[0] and not check.runs_first for check in checks)
+        self._duration_min_us = failing.ended_us if needs_work else 0
         self._turns_max = 2 * failing.turns + _EXTRA_TURNS_MAX  # so that one run cannot use up the budget
         self._earlier_runs = len(runner.known)
         self._runs_max = effort * RUNS_MAX
@@ -163,7 +168,7 @@ class Shrinker:
 
         def list_candidates() -> Iterator[Candidate]:
             for index, setup in enumerate(setups):
-                if setup != self.setup:
+                if setup != self.setup and setup.duration_us >= self._duration_min_us:
                     indexes.append(index)
                     yield Candidate(setup, cutoff, self._turns_max)
 

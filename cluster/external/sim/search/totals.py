@@ -116,6 +116,7 @@ class ProgramTotals(BaseTotals):
 
     operations: int = 0
     succeeded: int = 0
+    answered: int = 0
     dropped: int = 0
     verdicts: dict[Verdict, SeedsWith] = msgspec.field(default_factory=dict)
     warnings: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
@@ -197,6 +198,7 @@ class ProgramTotals(BaseTotals):
         self.violating_seeds += bool(outcome.findings)
         self.operations += len(outcome.started)
         self.succeeded += outcome.succeeded
+        self.answered += outcome.answered
         self.dropped += outcome.dropped
         self.verdicts.setdefault(outcome.verdict, SeedsWith(seed, outcome.reason)).count += 1
         if _sum_durations(outcome.outages) > _sum_durations(self.worst_outages):

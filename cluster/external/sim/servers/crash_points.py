@@ -39,6 +39,7 @@ from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.strikes import ServerStriker
 from cluster.external.sim.setup import CrashPoint, ProgramSetup, parse_lines
+from cluster.external.targets import kind_of
 from cluster.faults.fault_table import ACTIVE_FAULTS_MAX
 from cluster.sim.rng import SeededRng
 
@@ -129,6 +130,7 @@ class PointStriker:
         self._tear_rng = SeededRng(setup.seed, "tears")
         self._torn: set[str] = set()  # the kinds of write
         self._acting = acting
+        self._victims = kind_of(setup.options.servers).omit_drivers(setup.nodes)
         self._fuses: dict[NodeId, int] = {}  # how many more points each server passes before its strike
         self._kinds = [kind for kind in setup.point_kinds or setup.strike_kinds if kind in ("crash", "power")]
         is_aiming = self._rng.chance(_AIMING_SHARE) or len(setup.nodes) == 1 or setup.point_kinds
@@ -147,7 +149,7 @@ class PointStriker:
         self._startup_places = defaultdict[NodeId, set[_Place]](set)
         self._began_us: Micros | None = None
         self.fault_points: dict[int, str] = {}
-        for node in setup.nodes if self._aim else [crash.point.node for crash in self._planned]:
+        for node in self._victims if self._aim else [crash.point.node for crash in self._planned]:
             fleet.machines[node].stops_between = partial(self._visit, node)
 
     def begin(self) -> None:
@@ -320,7 +322,7 @@ class PointStriker:
         return (
             self._commands.striker.allows_other_strike
             and verbs.isdisjoint(_EXCLUSIVE_VERBS)
-            and all(self._fleet.is_ready(other) for other in self._setup.nodes if other != node)
+            and all(self._fleet.is_ready(other) for other in self._victims if other != node)
         )
 
 

@@ -98,6 +98,7 @@ class ServerEngine:
             clients=setup.clients,
             seed=setup.seed,
             servers=sandbox.servers,
+            checks=sandbox.checks,
         )
         self.cluster = ServerCluster(
             spec,
@@ -109,6 +110,7 @@ class ServerEngine:
             invariants=invariants,
             list_ports=self.network.list_ports,
             list_udp_ports=partial(self.network.list_ports, protocol="udp"),
+            list_links=self.network.wires.links.counters,
         )
         self.cluster.exceptions.explain = self.network.wires.describe_recent_split
         self.states = self.cluster.states

@@ -15,7 +15,7 @@ from cluster.external.sim.runtimes.base import USE_OWN
 from cluster.external.sim.runtimes.native.build import explain_unavailable
 from cluster.server_file.config import check_addresses
 from cluster.server_file.loading import require_programs
-from cluster.server_file.model import Action, Client, Probe, Server, ServerFile
+from cluster.server_file.model import Action, Check, Client, Probe, Server, ServerFile
 from cluster.telemetry.specs import UserNodeOptions
 
 SERVER_SEEDS: Final = 20  # the default; a seed takes seconds, so a sweep takes about a minute
@@ -41,8 +41,16 @@ def load_simulated_servers(
 def add_servers(options: UserNodeOptions, file: ServerFile, ready_timeout_us: Micros = 0) -> UserNodeOptions:
     """Return the options for a sweep of `file`. Its outline has no command, variable or password."""
     servers = outline_servers(file)
+    checks = tuple(
+        Check(node=each.node, name=each.name, group=each.group, command=(), runs_first=each.runs_first)
+        for each in file.checks
+    )
     outline = ServerFile(
-        path=os.path.basename(file.path), workload=file.workload, servers=servers, has_private_networks=True
+        path=os.path.basename(file.path),
+        workload=file.workload,
+        servers=servers,
+        checks=checks,
+        has_private_networks=True,
     )
     timeout_us = ready_timeout_us or file.ready_timeout_us or READY_TIMEOUT_US
     return replace(options, workload=file.workload, init_timeout_us=timeout_us, servers=outline, has_server_rules=True)
@@ -60,6 +68,7 @@ def _outline_server(server: Server) -> Server:
         command=(),
         ports=server.ports,
         proxied=server.ports,
+        is_driver=server.is_driver,
         role=server.role and Probe(),
         client=server.client and Client(kind=server.client.kind),
         actions={name: Action(undo=each.undo) for name, each in server.actions.items()},

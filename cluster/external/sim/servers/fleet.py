@@ -93,7 +93,9 @@ class ServerFleet:
         self._exits = exits
         self._faults = FaultTable()
         self._members = {node: _Member(server) for node, server in engine.sandbox.programs.items()}
-        self._waiting = list(self._members)  # for their first start
+        self._drivers = [each for each in self._members.values() if each.server.is_driver]
+        # For their first start.
+        self._waiting = [node for node, each in self._members.items() if not each.server.is_driver]
         can_lose_power = "power" in (*list_verbs(setup), *setup.strike_kinds, *setup.point_kinds)
         self.machines = {
             node: Machine(node, setup, engine.sandbox.root / node, self._clock, can_lose_power)
@@ -150,12 +152,28 @@ class ServerFleet:
     def start(self, nodes: Iterable[NodeId]) -> None:
         """Start those of `nodes` that are down. The first time, each waits for its dependencies."""
         for node in nodes:
-            if self._members[node].program is None and node not in self._waiting:
+            is_early = self.is_starting and self._members[node].server.is_driver
+            if self._members[node].program is None and node not in self._waiting and not is_early:
                 self._run_command(self._members[node])
         for node in list(self._waiting):
             if all(self._members[other].is_ready for other in self._members[node].server.depends_on):
                 self._waiting.remove(node)
                 self._initialize(self._members[node])
+
+    def start_drivers(self) -> None:
+        for member in self._drivers:
+            self._initialize(member)
+
+    def list_awaited(self) -> list[Server]:
+        """Return the drivers that must finish, and are still running."""
+        return [each.server for each in self._drivers if each.server.is_awaited and (each.program or each.initializer)]
+
+    def stop_drivers(self) -> None:
+        """Send each driver its stop signal. `are_ready` is false until all have exited."""
+        for member in self._drivers:
+            member.is_held_down = member.has_finished = True
+            if member.program is not None and not member.is_stopping:
+                self._stop_gracefully(member, member.program)
 
     def _initialize(self, member: _Member) -> None:
         member.has_been_ready = False
@@ -314,7 +332,7 @@ class ServerFleet:
             detail = ViolationDetail(exit=exit, hint=split if split and exit.crashed else hint)
             text += f" ({hint})" if hint else ""
             self._engine.outbox.report_problem(exit.process, "crash", text, ProblemKind.CRASH, detail)
-        elif member.server.on_exit == "finish":
+        elif member.server.is_finished_by(exit.exit_code):
             member.has_finished = True
         else:
             member.awaits_restart = True

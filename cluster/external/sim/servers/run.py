@@ -17,8 +17,9 @@ from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.checkers import RECOVERY
 from cluster.external.lab.target import action_process_name
 from cluster.external.protocol import control
+from cluster.external.servers.checks import SETTLE_US, describe_unfinished
 from cluster.external.sim.run.commands import CommandRunner
-from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, ProgramOutcome, RunStopped
+from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, PrecheckFailed, ProgramOutcome, RunStopped
 from cluster.external.sim.run.phases import Run
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
@@ -116,7 +117,7 @@ class ServerRun(Run):
             if death := self._dead_threads.find_unexpected():
                 notes[DEAD_THREAD_NOTE] = death.describe([text])
         has_probes = any(server.client or server.role or server.members for server in file.servers)
-        if not has_probes and not engine.states.is_active:
+        if not (has_probes or engine.states.is_active or file.is_application):
             notes["no state"] = "no valid state line arrived; if the servers print any, use stderr or flush each line"
         if os.geteuid() == 0 and any(program.user for program in file.programs):
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
@@ -177,6 +178,7 @@ class ServerRun(Run):
         striker = self._commands.striker
         striker.pacer.startup_us = self.clock.lab_us
         self._points.begin()
+        self._nodes.start_drivers()
         super()._run_workload()
         while not self._is_history_violated() and striker.extend_run(self._elapsed_us):
             self._ended_us = striker.pacer.end_us  # in case the run is stopped
@@ -194,6 +196,17 @@ class ServerRun(Run):
             )
         self._healed_us = self.clock.lab_us
         super()._await_recovery()
+        if self._launcher.kind.is_application:
+            self._end_drivers()
+            super()._await_recovery()
+
+    def _end_drivers(self) -> None:
+        timeout_us = self._setup.options.init_timeout_us
+        self._run_until(lambda: False, self.clock.lab_us + SETTLE_US)
+        self._run_until(lambda: not self._nodes.list_awaited(), self.clock.lab_us + timeout_us)
+        for driver in self._nodes.list_awaited():
+            self._handle_problem(describe_unfinished(driver, timeout_us))
+        self._nodes.stop_drivers()
 
     def _run_final_reads(self) -> None:
         self._read_all_data()
@@ -368,4 +381,6 @@ class ServerRun(Run):
     def _handle_problem(self, problem: control.Problem) -> None:
         if problem.kind is control.ProblemKind.ADAPTER_FATAL and not self._engine.is_formed:
             raise EnvironmentFailed(problem.text)
+        if problem.kind is control.ProblemKind.MISCONFIGURED:
+            raise PrecheckFailed(problem.text)
         super()._handle_problem(problem)

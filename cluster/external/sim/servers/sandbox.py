@@ -16,7 +16,7 @@ from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS
 from cluster.processes.environment import server_environment
 from cluster.server_file.host import with_search_path
-from cluster.server_file.model import ServerFile
+from cluster.server_file.model import Check, ServerFile
 from cluster.server_file.placeholders import allocate_simulated, expand_servers
 
 _HOSTS_PER_PROGRAM: Final = 5  # itself, its adapter, an action, and two probes at once
@@ -49,15 +49,16 @@ class Sandbox:
     def __init__(self, file: ServerFile, root: Path) -> None:
         self.root = root = root.resolve()
         allocations = allocate_simulated(file)
-        expanded = expand_servers(file, allocations, "sim")
-        self.programs = {each.node: with_search_path(each, file.constants) for each in expanded}
+        expanded = [with_search_path(each, file.constants) for each in expand_servers(file, allocations, "sim")]
+        self.programs = {each.node: each for each in expanded if not isinstance(each, Check)}
+        self.checks = tuple(each for each in expanded if isinstance(each, Check))
         self.servers = tuple(self.programs[node] for node in file.nodes)
         self.server_infos = tuple(describe_server(server, allocations[server.node]) for server in self.servers)
         self.ports = {port.port: f"{info.node}.{port.name}" for info in self.server_infos for port in info.ports}
         count = _HOSTS_PER_PROGRAM * len(file.programs) + 1
         size = len(EPHEMERAL_PORTS) // count
         self.free_ports = [EPHEMERAL_PORTS[index * size : (index + 1) * size] for index in range(count)]
-        self._data_mounts = {allocation.data_dir: root / node for node, allocation in allocations.items()}
+        self._data_mounts = {allocations[node].data_dir: root / node for node in self.programs}
         self.settings = {
             "hostname": _HOSTNAME,
             "file_table": FileTable.of_servers(root).path,

@@ -21,6 +21,7 @@ from cluster.external.nemesis import Nemesis
 from cluster.external.sim.run.strikes import FIRST_ROUND_WRITES, StrikeQueue
 from cluster.external.sim.servers.pacing import FAILOVER_MAX_US, SLOW_US, Pacer
 from cluster.external.sim.setup import ProgramSetup, list_verbs
+from cluster.external.targets import kind_of
 
 _ROUND_WRITES: Final = (1, 2, 4, 12)
 _DELAYS_US: Final = (1, 1, 300, 3 * MS)  # mostly before a sync or replication that the acknowledgement did not await
@@ -51,11 +52,14 @@ class ServerStriker(StrikeQueue):
         self._rest_ms = _ACTION_REST_MS if has_actions else _REST_MS
         # Without a retired member, the others may be too few to fail over.
         self._failover_max_us = max(_LONG_MS) * MS if has_actions else FAILOVER_MAX_US
-        self._has_successors = len(self._voters or setup.nodes) > 1
+        target = kind_of(setup.options.servers)
+        self._victims = target.omit_drivers(setup.nodes)
+        # The programs of an application do not replace each other, unless role probes say so.
+        self._has_successors = len(self._voters or (() if target.is_application else setup.nodes)) > 1
         self.pacer = Pacer(setup, can_fail_over=self._has_successors and bool(setup.strike_kinds) and not has_actions)
         self.pacer.has_roles = bool(self._voters)
         self._has_one_client = sum(bool(server.client) for server in setup.options.servers.servers) == 1
-        self._possible_leaders = list(setup.nodes)  # while nothing names the leader
+        self._possible_leaders = list(self._victims)  # while nothing names the leader
         self._strike_end_us: Micros = 0
         self._admitted: list[str] = []
         self._write_count = 0
@@ -103,7 +107,7 @@ class ServerStriker(StrikeQueue):
             if is_electing or not self.pacer.admits_fault(now_us):
                 self._rest_until_us = now_us + _POLL_US
             else:
-                self._begin_round(self._rng.choice(self._setup.nodes), now_us)
+                self._begin_round(self._rng.choice(self._victims), now_us)
         super().advance(now_us)
 
     @property
@@ -143,7 +147,7 @@ class ServerStriker(StrikeQueue):
         assert self.pacer.held_us is not None
         if is_failover:
             self.pacer.record_failover(now_us - self.pacer.held_us, now_us)
-            self._possible_leaders = list(self._setup.nodes)
+            self._possible_leaders = list(self._victims)
         elif not self._possible_leaders:  # the system has no leader, or replaces it quickly
             self.pacer.give_up()
         self._deposed = self.pacer.held_us = None
@@ -196,7 +200,7 @@ class ServerStriker(StrikeQueue):
             commands = self._nemesis.next_fault(self._leader or responder)
             length_us = self._sample_us(_LONG_MS)
         else:
-            targets = [responder, rng.choice(self._setup.nodes), *(["all"] if kind == "power" else [])]
+            targets = [responder, rng.choice(self._victims), *(["all"] if kind == "power" else [])]
             commands = [f"{kind} {rng.choice(targets)}"]
             needs_long_ones = len(self._setup.nodes) > 1 and not (self._voters or self._leader)
             length_us = self._sample_us(_LONG_MS if needs_long_ones and rng.chance(_FAILOVER_CHANCE) else _QUICK_MS)

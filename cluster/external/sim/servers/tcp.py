@@ -80,6 +80,8 @@ class Endpoint:
         self._segments: deque[_Segment] = deque()
         self._is_held = False
         self._has_ended = False
+        self._is_caller = False
+        self._has_request = False  # that this end has not yet answered
         self.window_bytes = WINDOW_BYTES
         self._heard_us = self._clock.lab_us
         self._lost_probes = 0
@@ -100,6 +102,7 @@ class Endpoint:
     def connect(self, accept: Callable[[], Endpoint | None]) -> None:
         """Start the handshake. When it arrives, `accept` returns the other end, or None if nothing listens."""
         self._accept = accept
+        self._is_caller = True
         self._link.counters.connections += 1
         for link in self._shared_links:
             if link.fault.cut:
@@ -115,6 +118,8 @@ class Endpoint:
         if self.receiver is None:
             return
         self._link.count_read(len(data))
+        self._link.counters.responses += self._has_request
+        self._has_request = False
         self.window_bytes -= len(data)
         for fault in self._link.truncations:
             remaining = self._remaining_bytes.get(fault, fault.bytes_max or 0)
@@ -189,6 +194,7 @@ class Endpoint:
                 if self._wires.log and segment.data:
                     loss = "" if self._peer.receiver else "closed"
                     self._wires.record(self._link, "tcp", segment.data, segment.sent_us, loss, segment.write_bytes)
+                self._peer._has_request |= self._is_caller and bool(segment.data)
                 self._peer._receive(segment)
 
     def _split(self, segment: _Segment, data: bytes) -> _Segment:

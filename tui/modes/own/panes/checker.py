@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.unchecked import describe_unchecked, find_unchecked
+from cluster.telemetry.unchecked import describe_unchecked, find_unchecked, list_pending_checks
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.own.panes.nodes import format_latency
@@ -39,7 +39,10 @@ def _check_rows(view: ClusterView, width: int) -> Iterator[Row]:
         manual = " (manual)" if view.traffic.interventions else ""
         yield ((" verdict: ", "dim"), (f"{verdict}{manual}", f"{verdict_style}+bold"))
     unchecked = find_unchecked(view) if view.traffic.result else {}  # until the end, a case may still come
-    checks = (check for check in view.checks.values() if check.check_name not in unchecked)
+    pending = [name for name in list_pending_checks(view) if name not in unchecked]
+    for name in pending:
+        yield from wrap_to_rows(f"{name}: checked at the end", width, "text", " ? ")
+    checks = (check for check in view.checks.values() if check.check_name not in (*unchecked, *pending))
     for check in sorted(checks, key=lambda check: check.state != "violated"):
         glyph, style = _GLYPHS.get(check.state, ("?", "dim"))
         text = display_check(check.check_name) + (f": {check.evidence}" if check.evidence else "")
@@ -71,7 +74,9 @@ def _operation_rows(view: ClusterView, width: int) -> Iterator[Row]:
     counts = view.traffic.counts
     facts = {}
     ops = view.ops
-    if view.lab is not None and not view.lab.workload:
+    if view.lab is not None and view.lab.checks and not view.lab.workload:
+        facts["requests"] = f"{format_number(counts.answered)} answered"
+    elif view.lab is not None and not view.lab.workload:
         facts["workload"] = "none"
     elif ops is not None:
         facts["operations"] = f"{format_number(ops.ok)} ok, {ops.failed} failed, {ops.unknown} unknown"

@@ -83,12 +83,19 @@ def _narrate_phase(view: ClusterView) -> Narration | None:
     if view.closed:
         return Narration(f"The lab has stopped: {view.closed}.", "dim")
     if view.traffic.phase == traffic.PHASE_FINISHING:
-        return Narration("All faults are healed. The final reads and checks are running.", "accent")
+        steps = (
+            "The drivers stop, and then the checks run"
+            if view.is_application
+            else "The final reads and checks are running"
+        )
+        return Narration(f"All faults are healed. {steps}.", "accent")
     if view.traffic.phase != traffic.PHASE_STARTING:
         return None
-    starting = join_names(names_in_state(view, "starting"))
+    starting = join_names([view.name_of(node) for node, each in view.nodes.items() if each.process == "starting"])
     if not view.servers:
         return Narration(f"Waiting for {starting or 'the nodes'} to acknowledge init.", "dim")
+    if view.is_application and not starting:
+        return Narration("Preparing the application. The drivers start after the checks have passed once.", "dim")
     return Narration(f"Waiting for {starting} to become ready." if starting else "Waiting for a leader.", "dim")
 
 

@@ -37,8 +37,12 @@ class UserNodeSceneBuilder(SceneBuilder):
             running = [node for node in nodes if self.overview.states[node] not in ("paused", "dead")]
             share = f"{len(running)} of {len(view.nodes)}"
             full = f"{share} {node_noun(view)}s"
+            if view.is_application and not self.overview.has_roles:  # its programs do not vote
+                return Label((full, share), "heading")
             size = "MAJORITY" if 2 * len(running) > len(view.nodes) else "NO MAJORITY"
             return Label((f"{size}  {full}", f"{size} {len(running)}/{len(view.nodes)}", full, share), "heading")
+        if view.is_application and not view.lab.workload:
+            return Label((redact_paths(view.lab.program), ""), "text")
         workload = view.lab.workload or "no workload"
         if view.ops is not None and view.lab.workload:
             workload += f" · {format_number(view.ops.ok)} of {format_number(view.ops.invoked)} operations ok"
@@ -64,7 +68,7 @@ class UserNodeSceneBuilder(SceneBuilder):
         state = display_state(self.view, node)
         if state == UNRESPONSIVE:
             return (UNRESPONSIVE, "silent")
-        if state in ("follower", "candidate") and (name := name_state(self.view, node)) != state:
+        if state in ("follower", "candidate", "starting") and (name := name_state(self.view, node)) != state:
             return (name,)
         return super().name_role(node)
 
@@ -76,5 +80,7 @@ class UserNodeSceneBuilder(SceneBuilder):
             yield Label((f"commit {commit}", ""), "dim")
         if (server := find_server(self.view, node)) is None:
             yield Label((f"{format_number(traffic.sent)} sent", ""), "dim")
+        elif server.is_driver:
+            yield Label(("driver", ""), "dim")
         elif address := server.faultable_address:
             yield Label((address, f":{address.rpartition(':')[2]}"), "dim")

@@ -1,0 +1,111 @@
+"""Drivers and checks in the simulator."""
+
+import json
+
+import pytest
+
+import faultline
+from cluster.commands import model
+from cluster.core.errors import UsageError
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.plan import choose_setup
+from tests.cluster.external.sim.servers.rig import open_sweep, python_table
+from tests.e2e.shop import DRIVER, check_table, describe_shop
+from tests.programs import needs
+
+pytestmark = needs("native")
+
+HAS_ALL_ORDERS = "test $(sort -u {api.data}/charges | wc -l) = {param.orders} || echo some orders are missing"
+
+
+@pytest.fixture
+def run(tmp_path):
+    def run_file(text, *script, seed=0, for_s=2, faults="none", **params):
+        (tmp_path / "shop.toml").write_text(text)
+        with open_sweep(tmp_path / "shop.toml", *script, for_s=for_s, faults=faults, params=params) as (launcher, plan):
+            return run_program(launcher, choose_setup(plan, seed))
+
+    return run_file
+
+
+def test_sweep_finds_and_shrinks_a_double_charge_and_passes_its_fix(tmp_path):
+    path = tmp_path / "shop.toml"
+    path.write_text(describe_shop())
+    options = {"seeds": range(3), "duration": 5, "faults": "crash"}
+    report = faultline.simulate(servers=path, repro_dir=tmp_path, **options)
+    [failure] = report.failures
+    assert failure.violation.check == "charged-once"
+    [details] = report.details["violations"]
+    assert details["story"]["headline"].endswith("was charged twice")
+    assert [line["text"] for line in details["story"]["lines"] if line["rerun"]] == ["api is killed"]
+    assert len(json.loads(failure.repro.read_text())["setup"]["faults"]) == 1
+    fixed = faultline.simulate(servers=path, params={"idempotent": 1}, **options)
+    assert (fixed.verdict, list(fixed.details["notes"])) == ("pass", [])
+
+
+def test_random_faults_never_stop_a_driver(run):
+    outcomes = [
+        run(describe_shop(), seed=seed, for_s=12, faults="pause,crash,power", idempotent=1) for seed in range(3)
+    ]
+    commands = [line.command for outcome in outcomes for line in outcome.injected]
+    assert {type(command) for command in commands} == {model.Pause, model.Crash, model.Power}
+    assert {command.targets for command in commands} == {("n1",)}
+
+
+def test_check_that_fails_before_the_work_is_an_error_in_the_file(run):
+    with pytest.raises(
+        UsageError, match=r"check\.typo failed before the work began: .*/charge: No such .*exited with 1"
+    ):
+        run(describe_shop(check_table("typo", "cat {api.data}/charge")))
+
+
+@pytest.mark.parametrize(
+    ("script", "keys", "verdict", "evidence"),
+    [
+        ("printf ' \\n\\t\\n'", "", "pass", ""),
+        ("test ! -s {api.data}/charges", "", "violation", "sh exited with 1"),
+        ("head -3 {api.data}/charges", "", "violation", "1 (and 2 more lines)"),
+        ("test ! -s {api.data}/charges || sleep 99", "", "unknown", ""),
+        ("test -s charges", "cwd = '{api.data}'\nprecheck = false", "pass", ""),
+    ],
+)
+def test_output_and_status_of_a_check_decide_the_verdict(run, script, keys, verdict, evidence):
+    outcome = run(describe_shop(check_table("mine", script, keys)))
+    assert (outcome.verdict, "".join(each.evidence for each in outcome.findings)) == (verdict, evidence)
+
+
+@pytest.mark.parametrize(("within", "verdict"), [("5s", "violation"), ("20s", "pass")])
+def test_check_has_time_to_become_true(run, within, verdict):
+    worker = python_table("server.worker", "time.sleep(15); os.mkdir('{data}/done'); time.sleep(1e6)")
+    check = check_table("done", "test -d {worker.data}/done", f"within = '{within}'\nprecheck = false")
+    assert run(describe_shop(worker + check)).verdict == verdict
+
+
+@pytest.mark.parametrize(("keys", "verdict"), [("", "violation"), ("on_exit = 'finish'", "pass")])
+def test_checks_wait_only_for_a_driver_that_must_finish(run, keys, verdict):
+    text = describe_shop(check_table("complete", HAS_ALL_ORDERS, "precheck = false"), driver_keys=keys)
+    assert run(text, orders=80).verdict == verdict
+
+
+def test_run_is_vacuous_if_only_the_workers_get_responses(run):
+    poller = python_table("server.poller", DRIVER, "depends_on = ['api']")
+    outcome = run(describe_shop(poller + check_table("true", "true"), driver="pass"))
+    assert (outcome.verdict, outcome.reason) == (
+        "vacuous",
+        "no request from the drivers got a response; at least 10 are needed",
+    )
+
+
+@pytest.mark.parametrize(
+    ("keys", "error"),
+    [
+        ("depends_on = ['api']", ""),
+        ("driver = true", "must handle the errors"),
+        ("driver = true\non_exit = 'restart'", ""),
+    ],
+)
+def test_only_a_driver_fails_by_exiting_during_a_fault(run, keys, error):
+    fragile = python_table("server.fragile", DRIVER.replace("OSError", "KeyError"), keys)
+    outcome = run(describe_shop(fragile + check_table("true", "true")), "at 1 crash api for 500ms")
+    assert [error in each.evidence for each in outcome.findings] == ([True] if error else [])
+    assert error or any(note.startswith("fragile exited") for note in outcome.notes.values())
