@@ -28,6 +28,7 @@ from cluster.external.lab.crash_logs import (
     trace_error,
 )
 from cluster.external.lab.disk_faults import DiskExits
+from cluster.external.lab.drivers import SETTLE_US, describe_unfinished
 from cluster.external.lab.exit_policy import RESTART_DELAY_US
 from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
 from cluster.external.lab.live_actions import LiveActions
@@ -36,7 +37,6 @@ from cluster.external.lab.router_link import RouterLink
 from cluster.external.lab.target import Program
 from cluster.external.nemesis import Nemesis
 from cluster.external.protocol import control
-from cluster.external.servers.checks import SETTLE_US, describe_unfinished
 from cluster.external.targets import kind_of
 from cluster.processes.limits import describe_full_disk
 from cluster.processes.owner import ProcessOwner

@@ -9,35 +9,27 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import Callable, Sequence
-from typing import Final
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 from cluster.commands.targets import CLIENT
-from cluster.core.types import SECOND, Micros
-from cluster.external.protocol.control import Problem, ProblemKind, RouterSpec
+from cluster.core.types import SECOND
+from cluster.external.protocol.control import ProblemKind, RouterSpec
 from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.servers.probes import COMMAND_RUNNER
-from cluster.server_file.model import Check, Server
+from cluster.server_file.model import Check
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 
-# The harm of a fault often follows its end: a resumed worker writes, or a driver retries. Drivers run so much longer.
-SETTLE_US: Final[Micros] = 2 * SECOND
 _DRAIN_S = 1.0  # for the servers to finish the drivers' last requests
 # Each attempt starts a process, which costs the simulator far more than waiting does, so the interval doubles.
 _FIRST_RETRY_S = 0.5
 _RETRY_MAX_S = 10.0
 _OUTPUT_BYTES_MAX = 1 << 20
 _EVIDENCE_CHARS_MAX = 200  # it is a headline
-
-
-def describe_unfinished(driver: Server, timeout_us: Micros) -> Problem:
-    text = f"{driver.name} was stopped, because it did not finish within {timeout_us / SECOND:g} s (ready_timeout)"
-    return Problem(driver.node, ProblemKind.WARNING, text, code="unfinished driver")
 
 
 class ApplicationChecks:

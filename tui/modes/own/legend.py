@@ -169,7 +169,8 @@ def application_legend(ui: UiState) -> Legend:
             node_symbol("starting", "starting, or a driver that is waiting or has finished"),
             *(each for each in sections["Servers"] if each.glyph in ("▸ •", "A B", "id")),
         ]
-    return {name: symbols for name, symbols in sections.items() if name not in ("Picture", "Summary bar")}
+        sections["Picture"] = [each for each in PICTURE_SYMBOLS if each.glyph in ("▶ ◀", "╌╌▼", "╌╌✗", "→ ← ↔", "├ └")]
+    return {**sections, "Summary bar": _SUMMARY_SYMBOLS[-1:]}
 
 
 def members_legend(ui: UiState) -> Legend:

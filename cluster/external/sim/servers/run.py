@@ -15,9 +15,9 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.external.lab.actions import ActionLab
 from cluster.external.lab.checkers import RECOVERY
+from cluster.external.lab.drivers import SETTLE_US, describe_unfinished
 from cluster.external.lab.target import action_process_name
 from cluster.external.protocol import control
-from cluster.external.servers.checks import SETTLE_US, describe_unfinished
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, PrecheckFailed, ProgramOutcome, RunStopped
 from cluster.external.sim.run.phases import Run

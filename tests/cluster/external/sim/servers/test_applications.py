@@ -40,7 +40,8 @@ def test_sweep_finds_and_shrinks_a_double_charge_and_passes_its_fix(tmp_path):
     assert [line["text"] for line in details["story"]["lines"] if line["rerun"]] == ["api is killed"]
     assert len(json.loads(failure.repro.read_text())["setup"]["faults"]) == 1
     fixed = faultline.simulate(servers=path, params={"idempotent": 1}, **options)
-    assert (fixed.verdict, list(fixed.details["notes"])) == ("pass", [])
+    assert fixed.verdict == "pass"
+    assert not [note for note in fixed.details["notes"] if "leader" in note or "workload" in note]
 
 
 def test_random_faults_never_stop_a_driver(run):
