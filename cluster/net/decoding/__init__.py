@@ -1,0 +1,26 @@
+"""Names the requests on a TCP connection to PostgreSQL, Redis or an HTTP/1 server. It does no I/O.
+
+Create one `connection.ConnectionDecoder` for each connection, and feed it both directions from their first byte:
+
+    decoder = ConnectionDecoder(keeps_values=True, passwords=())
+    events = decoder.feed_client(data)  # before the server can respond to `data`
+    events = decoder.feed_server(data)  # empty `data` means that the server has closed the connection
+
+Each `model.Request` has up to three `model.RequestEvent`s, in this order:
+
+    sent        The client has sent the whole request.
+    responding  The response has begun. The client learns nothing about the outcome from earlier data.
+    answered    The response has ended, and the event has its result.
+
+Terms:
+- *Request*: a Redis command, an HTTP request, or a PostgreSQL query or execution of a prepared statement. A PostgreSQL
+  login is not a request, and neither is the preparation of a statement.
+- *Shape*: a request's text without its values, such as `SET lock:?`, `POST /orders/?/pay` or
+  `UPDATE jobs SET done = ? WHERE id = ?`. A plain word in a key or path, as in `user:alice`, is part of the shape.
+- *Opaque*: not decoded any further, such as TLS or malformed data. Unanswered requests then get no more events.
+
+Invariants:
+- The events do not depend on how the data is split.
+- No input raises an exception, and memory is bounded.
+- Every text, shape and result is one short line without control characters, in which secrets are masked.
+"""

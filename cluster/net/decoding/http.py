@@ -1,0 +1,115 @@
+"""Decodes HTTP/1.0 and HTTP/1.1. The only header that it shows is the idempotency key, so it shows no credentials."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from itertools import pairwise
+from typing import Final
+
+from cluster.net.decoding.model import Reporter, Request, check_backlog
+from cluster.net.decoding.stream import KEPT_BYTES_MAX, Reading, Stream
+from cluster.net.decoding.values import format_value, is_secret_name, remove_ids
+from cluster.server_file.passwords import MASK
+
+REQUEST_LINE: Final = re.compile(rb"([A-Z-]{3,20}) (\S+) HTTP/1\.[01]\r?$")
+_STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})\b(.*)")
+_KEPT_HEADERS = (b"content-length", b"content-type", b"transfer-encoding", b"idempotency-key", b"x-idempotency-key")
+_SHOWN_TYPE = re.compile(rb"(?i)json|urlencoded|text/plain|^$")  # in HTML, XML and multipart, secrets are not found
+_HEALTH_CHECK = re.compile(r"(?:GET|HEAD) \S*/(?:health|ready|live|ping)z?/?")
+_LOGIN_PATH = re.compile(r"(?i)log-?in|sign-?in|session")
+
+_Headers = dict[bytes, bytes]
+
+
+class HttpDecoder:
+    def __init__(self, reporter: Reporter) -> None:
+        self._reporter = reporter
+        self._pending = deque[tuple[Request, bytes]]()  # with the method
+        self._unreported: tuple[bytes, bytes, _Headers] | None = None  # a request whose body is being sent
+
+    def read_client(self, stream: Stream) -> Reading[None]:
+        while True:
+            if not (line := (yield from stream.read_line())):
+                continue  # some clients end a body with an extra line
+            if not (start := REQUEST_LINE.match(line)):
+                return
+            headers = yield from _read_headers(stream)
+            self._unreported = start[1], start[2], headers
+            self._report_request((yield from _read_body(stream, headers)) or b"")
+
+    def _report_request(self, body: bytes) -> None:
+        if self._unreported is None:
+            return
+        (method, target, headers), self._unreported = self._unreported, None
+        url = _format_url(target)
+        words = [method.decode(), url, _format_body(body, headers, url)]
+        words += (f"(idempotency key {format_value(key)})" for name, key in headers.items() if b"idempotency" in name)
+        shape = f"{words[0]} {remove_ids(url.partition('?')[0])}"
+        check_backlog(self._pending)
+        text = " ".join(filter(None, words))
+        self._pending.append((self._reporter.report_request(text, shape, bool(_HEALTH_CHECK.fullmatch(shape))), method))
+
+    def read_server(self, stream: Stream) -> Reading[None]:
+        while start := _STATUS_LINE.match((yield from stream.read_line())):
+            status = int(start[1])
+            if status < 200 and status != 101:  # an interim response, such as 100 Continue
+                yield from _read_headers(stream)
+                continue
+            if not self._pending:
+                self._report_request(b"")  # a server can reject a request without waiting for its body
+            request, method = self._pending.popleft()
+            self._reporter.begin_response(request)
+            headers = yield from _read_headers(stream)
+            is_tunnel = status == 101 or (method == b"CONNECT" and status < 300)
+            has_body = not (is_tunnel or method == b"HEAD" or status in (204, 304))
+            body = (yield from _read_body(stream, headers)) if has_body else b""
+            if body is None:
+                body = yield from stream.read_until_closed()
+            result = f"{status} {_format_body(body, headers, request.shape) or format_value(start[2])}"
+            self._reporter.end_response(request, result, str(status), is_error=status >= 400)
+            if is_tunnel:
+                return
+
+
+def _read_headers(stream: Stream) -> Reading[_Headers]:
+    headers = {}
+    while line := (yield from stream.read_line()):
+        name, _, value = line.partition(b":")
+        if name.lower() in _KEPT_HEADERS:
+            headers[name.lower()] = value.strip()
+    return headers
+
+
+def _read_body(stream: Stream, headers: _Headers) -> Reading[bytes | None]:
+    """Return the start of the body, or None if the headers do not say where it ends."""
+    if headers.get(b"transfer-encoding", b"").lower().endswith(b"chunked"):
+        body = b""
+        while size := int((yield from stream.read_line()).partition(b";")[0], 16):
+            body += (yield from stream.read_terminated(size))[: KEPT_BYTES_MAX - len(body)]
+        yield from _read_headers(stream)  # the trailers
+        return body
+    if b"content-length" in headers:
+        return (yield from stream.read(int(headers[b"content-length"])))
+    return None
+
+
+def _format_url(target: bytes) -> str:
+    """Format a URL, and mask what follows a segment such as `/reset-password/`, unless it is a plain word."""
+    path, mark, query = target.partition(b"?")
+    segments = [
+        MASK if is_secret_name(previous) and remove_ids(segment) != segment else segment
+        for previous, segment in pairwise(["", *format_value(path).split("/")])
+    ]
+    # In a URL, `key` is usually an API key, and `code` is OAuth's.
+    query = re.sub(rb"(?<![^&])(key|code)=[^&]*", rb"\1=" + MASK.encode(), query)
+    return "/".join(segments) + format_value(mark + query)
+
+
+def _format_body(body: bytes, headers: _Headers, url: str) -> str:
+    if not body or not _SHOWN_TYPE.search(headers.get(b"content-type", b"")):
+        return ""
+    # A body without field names can be a bare token or password, and then only the URL shows it.
+    has_fields = re.match(rb"\s*\[?\s*\{|[\w%.\[\]-]+=[^=\s]", body)
+    is_bare_secret = not has_fields and (is_secret_name(url) or _LOGIN_PATH.search(url))
+    return MASK if is_bare_secret else format_value(body)
