@@ -1,1 +1,1 @@
-"""Framing, message encoding and connections between faultline's processes, and clients for local servers."""
+"""Framing, message encoding and connections between faultline's processes, and clients and decoders for servers."""

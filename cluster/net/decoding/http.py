@@ -110,6 +110,6 @@ def _format_body(body: bytes, headers: _Headers, url: str) -> str:
     if not body or not _SHOWN_TYPE.search(headers.get(b"content-type", b"")):
         return ""
     # A body without field names can be a bare token or password, and then only the URL shows it.
-    has_fields = re.match(rb"\s*\[?\s*\{|[\w%.\[\]-]+=[^=\s]", body)
+    has_fields = re.match(rb"[\s\[]*\{|[\w%.\[\]-]+=[^=\s]", body)
     is_bare_secret = not has_fields and (is_secret_name(url) or _LOGIN_PATH.search(url))
     return MASK if is_bare_secret else format_value(body)

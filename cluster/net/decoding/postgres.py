@@ -11,7 +11,7 @@ from typing import NamedTuple, TypeVar
 
 from cluster.net.decoding.model import Reporter, Request, check_backlog
 from cluster.net.decoding.postgres_types import convert_to_text
-from cluster.net.decoding.sql import describe_statement
+from cluster.net.decoding.sql import VALUES_MAX, describe_statement
 from cluster.net.decoding.stream import Reading, Stream
 from cluster.net.decoding.values import VALUE_CHARS_MAX, format_value, shorten
 from cluster.server_file.passwords import MASK
@@ -23,9 +23,9 @@ _Columns = list[tuple[str, int]]  # each name and type
 _ENCRYPTION_REQUESTS = (80877103, 80877104)  # SSL and GSS
 _CLIENT_MESSAGES, _SERVER_MESSAGES = b"BCDEFHPQSXcdfp", b"123ACDEGHIKNRSTVWZcdnstv"
 _OUTCOME_MESSAGES = b"CDEHIs"
+_CONSTRAINT_VIOLATIONS = "23"  # a class of SQLSTATE codes
 _NAMES_MAX = 1024  # of statements, and of portals; pgx, with the largest cache of the usual drivers, prepares 512
 _NAME_BYTES_MAX = 63  # the server ignores the rest
-_VALUES_MAX = 80  # more parameters do not fit in a request's text
 _COLUMNS_MAX = 6  # of the first row, which is the only one shown
 _ROUTINE = re.compile(r"(?i)(?:set|show|reset|discard|deallocate)\s[^;]*|select\s\?|;")
 
@@ -43,7 +43,7 @@ class _Message(BytesIO):
 
     def read_ints(self, size: int) -> list[int]:
         data = self.read(size * self.read_int(2))
-        return [int.from_bytes(data[at : at + size]) for at in range(0, len(data), size)][:_VALUES_MAX]
+        return [int.from_bytes(data[at : at + size]) for at in range(0, len(data), size)][:VALUES_MAX]
 
     def read_values(self, formats: Sequence[int], types: Sequence[int]) -> list[bytes | None]:
         values: list[bytes | None] = []
@@ -88,7 +88,7 @@ class PostgresDecoder:
         self._reporter = reporter
         self._statements: dict[bytes, _Statement] = {}
         self._portals: dict[bytes, _Portal] = {}
-        self._pending = deque[_Execution | None]()  # None is a Sync, which ReadyForQuery answers
+        self._pending = deque[_Execution | None]()  # None is a Sync or the login, which ReadyForQuery answers
         self._describing = deque[_Statement](maxlen=_NAMES_MAX)
         self._described: _Statement | None = None  # if the previous message had its parameter types
 
@@ -100,6 +100,7 @@ class PostgresDecoder:
                 break
         if version >> 16 != 3:
             return
+        self._pending.append(None)
         yield from stream.read(size - 8)
         while True:
             self._handle_client(*(yield from _read_message(stream, _CLIENT_MESSAGES)))
@@ -147,8 +148,7 @@ class PostgresDecoder:
             if kind == b"Z":
                 while self._pending and self._pending[0]:
                     self._end_response()
-                if self._pending:  # not after the login
-                    self._pending.popleft()
+                self._pending.popleft()
             elif self._pending and (execution := self._pending[0]):
                 self._handle_response(execution, kind, message)
 
@@ -158,7 +158,7 @@ class PostgresDecoder:
             self._described = self._describing.popleft()
             self._described.types = message.read_ints(4)
         elif kind == b"T" and (owner := described or (self._pending[0] if self._pending else None)):
-            owner.columns[:] = [_read_column(message) for _ in range(min(message.read_int(2), _COLUMNS_MAX + 1))]
+            owner.columns[:] = [_read_column(message) for _ in range(min(message.read_int(2), _COLUMNS_MAX))]
         elif kind == b"E":
             self._describing.clear()
 
@@ -204,8 +204,9 @@ def _read_column(message: _Message) -> tuple[str, int]:
 
 def _format_row(execution: _Execution, message: _Message) -> str:
     values = message.read_values(execution.formats, [oid for _, oid in execution.columns])
-    # An expression's column has no telling name, so a lone value also goes by the names in the statement.
-    context = re.split(r"(?i)\b(?:from|set|values)\b", execution.request.text)[0] if len(values) == 1 else ""
+    # An expression's column has no telling name, so a lone value also goes by the names in its expression.
+    selected = re.match(r"(?i)select\s.*?(?=\sfrom\s|$)", execution.request.text)
+    context = selected[0] if selected and len(values) == 1 else ""
     shown = [
         "NULL" if value is None else format_value(value, f"{name} {context}")
         for value, (name, _) in zip(values[:_COLUMNS_MAX], execution.columns, strict=False)
@@ -218,9 +219,11 @@ def _record_outcome(execution: _Execution, kind: bytes, message: _Message) -> bo
     if kind == b"E":
         fields = {each[:1]: each[1:] for each in message.getvalue().split(b"\0")}
         severity, text = fields.get(b"V", b"ERROR"), format_value(fields.get(b"M", b""))
-        if MASK in execution.request.text:  # the message can quote the masked value
+        code = format_value(fields.get(b"C", b""))
+        # The message can quote the masked value, except that a violated constraint's message has only names.
+        if MASK in execution.request.text and not code.startswith(_CONSTRAINT_VIOLATIONS):
             text = re.sub(r'".*', MASK, text)
-        execution.status = f"{format_value(severity)} {format_value(fields.get(b'C', b''))}"
+        execution.status = f"{format_value(severity)} {code}"
         execution.result, execution.is_error = f"{format_value(severity)}: {text}", True
         return severity != b"ERROR"
     status = format_value(message.read_string()) or ("more rows" if kind == b"s" else "OK")

@@ -16,8 +16,8 @@ FIRST_INLINE_COMMAND: Final = re.compile(rb"(?i)(?:ping|auth|hello|info|select|m
 
 _ITEMS_MAX = 16  # more do not fit in a request's text
 _STRINGS, _ERRORS, _LINES = b"$=!", b"-!", b"+-:,(#_"
-_ITEMS_PER_ENTRY = {b"*": 1, b"~": 1, b">": 1, b"%": 2}
-_INLINE_WORD = re.compile(rb""""((?:[^"\\]|\\.)*+)"|'([^']*)'|(\S+)""")
+_ITEMS_PER_ENTRY = {b"*": 1, b"~": 1, b">": 1, b"%": 2, b"|": 2}
+_INLINE_WORD = re.compile(rb""""((?>[^"\\]|\\.)*+)"|'([^']*)'|(\S+)""")
 _QUOTED_ARGUMENTS = re.compile(rb"(?s)(?<!\w)['`].*")  # an error can repeat a password
 _SUBSCRIPTION = re.compile(rb"[ps]?(?:un)?subscribe")
 _ROUTINE = ("AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "QUIT", "READONLY", "SELECT")
@@ -114,7 +114,8 @@ class RedisDecoder:
         elif value.marker == b"+":
             result = status = format_value(value.items[0])
         else:
-            result, status = ", ".join(format_arguments(value.items, secret_name)), "OK"
+            is_count = value.marker == b":"
+            result, status = ", ".join(format_arguments(value.items, "" if is_count else secret_name)), "<value>"
             if value.marker in _ITEMS_PER_ENTRY:
                 result = f"[{result}{', …' * (value.total > len(value.items))}]"
         self._reporter.end_response(request, result, status, bool(value.error))
@@ -132,11 +133,10 @@ def _read_value(stream: Stream) -> Reading[_Value]:
             if marker == first and not remaining and not total:
                 return _Value(b"+", [b"nil"], 1, b"")
             item = b"nil"
-        elif marker in _ITEMS_PER_ENTRY or marker == b"|":
-            if not item.isdigit():
-                raise ValueError("invalid count")
-            # An attribute is a map that precedes a value. At the top level, it is read as a value of its own.
-            remaining += int(item) * _ITEMS_PER_ENTRY.get(marker, 2) + (marker == b"|" != first)
+        elif marker in _ITEMS_PER_ENTRY:
+            if not item.isdigit() or (marker == b"|" and first != b"|"):
+                raise ValueError("streamed value or nested attribute")  # Redis sends neither
+            remaining += int(item) * _ITEMS_PER_ENTRY[marker]
             continue
         elif line[0] in _STRINGS:
             item = (yield from stream.read_terminated(int(item))).removeprefix(b"txt:" * (marker == b"="))

@@ -5,29 +5,31 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from typing import NamedTuple
+from itertools import islice
+from typing import Final, NamedTuple
 
 from cluster.net.decoding.values import format_value, is_secret_name, remove_ids
 
 # A string or comment may lack its end, because only the start of a long statement is kept.
 _TOKEN = re.compile(
-    r"""(?xs) (?P<space> (?: \s | --[^\n]* | /\*.*?(?:\*/|\Z) )++ )
-    | (?P<string> [eE]'(?:[^'\\]|\\.|'')*+'? | '(?:[^']|'')*+'? | (?P<tag>\$(?:[^\W\d]\w*+)?\$) .*? (?:(?P=tag)|\Z) )
+    r"""(?xs) (?P<space> (?> \s | --[^\n]* | /\*.*?(?:\*/|\Z) )++ )
+    | (?P<string> [eE]'(?>[^'\\]|\\.|'')*+'? | '(?>[^']|'')*+'? | (?P<tag>\$(?:[^\W\d]\w*+)?\$) .*? (?:(?P=tag)|\Z) )
     | (?P<parameter> \$[0-9]{1,5} )
     | (?P<number> (?:(?<=[\s(,=])-)? \d[\w.]* )
     | (?P<name> "[^"]*"? | [\w$]+ )
     | . """
 )
 _INSERTED_COLUMNS = re.compile(r"(?is)\s*insert\s+into\s[^(]+\(([^()]*)\)\s*values\b")
-_COMPARED_COLUMN = re.compile(r"(\w+) ?[<>!]?[=<>] ?$")
-_SELECT_LIST = re.compile(r"(?i)^(select\s[^,]{1,60},)[^?]{40,}?(?=\sfrom\s)")  # an ORM lists every column
+_COMPARED_COLUMN = re.compile(r"(?<![\w.])([\w.]++) ?[<>!]?[=<>] ?$")
+_COMPARISON_TOKENS_MAX = 7  # in `table.column <= `
+_SELECT_LIST = re.compile(r"(?i)^(select\s[^,\0]{1,60},)[^\0]{40,}?(?=\sfrom\s)")  # an ORM lists every column
 _VALUE_LIST = re.compile(
     r"(?i)([(\[])(?:\?(?:::\w+)?|null|true|false)(?:, ?(?:\?(?:::\w+)?|null|true|false))*(?=[)\]])"
 )
 # Drivers number their savepoints, cursors and prepared statements.
 _NUMBERED_NAMES = re.compile(r"(?i)(?:savepoint|release|rollback|deallocate|declare|fetch|move|close)\b")
 _SLOT = "\0"  # cannot occur in a statement
-_SLOTS_MAX = 80  # more do not fit in a request's text
+VALUES_MAX: Final = 80  # more do not fit in a request's text
 
 
 class _Slot(NamedTuple):
@@ -64,16 +66,15 @@ def _parse(sql: str) -> tuple[list[str], list[_Slot], str]:
         for kind, text in tokens
     ]
     template = "".join(parts).strip("; ") or ";"
-    if _SLOT not in (found[0] if (found := _SELECT_LIST.match(template)) else _SLOT):
-        template = _SELECT_LIST.sub(r"\1 …", template)
+    template = _SELECT_LIST.sub(r"\1 …", template)
     shape = _VALUE_LIST.sub(r"\1?", template.replace(_SLOT, "?"))
     shape = re.sub(r"\(\?\)(?:, ?\(\?\))+", "(?)", shape)
-    slots = list(_list_slots(tokens, parts))[:_SLOTS_MAX]
-    return template.split(_SLOT)[: _SLOTS_MAX + 1], slots, remove_ids(shape) if _NUMBERED_NAMES.match(shape) else shape
+    slots = list(islice(_list_slots(tokens, parts), VALUES_MAX))
+    return template.split(_SLOT)[: VALUES_MAX + 1], slots, remove_ids(shape) if _NUMBERED_NAMES.match(shape) else shape
 
 
 def _list_slots(tokens: Sequence[tuple[str, str]], parts: Sequence[str]) -> Iterator[_Slot]:
-    """Yield each value with its column. A value of an unknown column is a secret if the statement names any secret."""
+    """Yield each value with its column. A string of an unknown column is a secret if the statement names any secret."""
     fallback = " ".join(dict.fromkeys(filter(is_secret_name, parts)))
     insert = _INSERTED_COLUMNS.match("".join(parts))
     columns = insert[1].split(",") if insert else []
@@ -84,8 +85,11 @@ def _list_slots(tokens: Sequence[tuple[str, str]], parts: Sequence[str]) -> Iter
         if kind == "name" and not depth and text.lower() in ("on", "returning", "select"):
             columns = []
         if parts[index] == _SLOT:
-            compared = _COMPARED_COLUMN.search("".join(parts[max(0, index - 5) : index]))
-            name = columns[position] if depth and position < len(columns) else compared[1] if compared else fallback
+            compared = _COMPARED_COLUMN.search("".join(parts[max(0, index - _COMPARISON_TOKENS_MAX) : index]))
+            if depth and position < len(columns):
+                name = columns[position]
+            else:
+                name = compared[1] if compared else "" if kind == "number" else fallback
             if kind == "string":
                 text = re.sub(r"^(?:[eE]?'|\$\w*\$)|(?:'|\$\w*\$)$", "", text)
             yield _Slot(kind, text, name)

@@ -65,4 +65,4 @@ class Stream:
         while not self.is_closed:
             yield
             del self.buffer[KEPT_BYTES_MAX:]
-        return bytes(self.buffer[:KEPT_BYTES_MAX])
+        return (yield from self.read(len(self.buffer)))

@@ -18,21 +18,25 @@ _SECRET_NAME = re.compile(
 # A field of JSON, even inside another string, or of a form or a URL. Its value may have been cut off.
 _FIELD = re.compile(r"""(?x) (?<![\w%.\[\]-]) (?P<name> [\w%.\[\]-]++ ) (?: \\*+["']\ ?:\ ? | = )""")
 _FIELD_VALUE = re.compile(
-    r"""(?x) "(?:[^"\\]|\\.)*+"? | '(?:[^'\\]|\\.)*+'? | \\+".*?(?:\\"(?=\ ?[,}])|$) | [\[{].* | [^\s&,}"]*"""
+    r"""(?x) "(?>[^"\\]|\\.)*+"? | '(?>[^'\\]|\\.)*+'? | \\+".*?(?:\\"(?=\ ?[,}])|$) | [\[{].*
+    | (?<==)[^\s&]* | [^\s,}]*"""
 )
-_BARE_SECRET = re.compile(r"\beyJ[\w-]++\.[\w.-]+|(?<=\b[Bb]earer )[\w.~+/=-]+|SCRAM-SHA-256\$\S+")
+# `eyJ` starts JSON in base64, such as a JWT, whose fields cannot be checked.
+_BARE_SECRET = re.compile(r"\beyJ[\w.+/=-]{8,}|(?<=\b[Bb]earer\s)[\w.~+/=-]+|SCRAM-SHA-256\$\S+")
 # The fields that identify a job or a record, in the spellings of Celery, Sidekiq and most APIs.
 _IDENTIFYING_FIELD = re.compile(
-    r'"(?:task|class|name|status|j?id|\w+(?:_id|Id)|args(?:repr)?)": ?("(?:[^"\\]|\\.)*+"|\d+|\[[^\[\]]*\])'
+    r'"(?:task|class|name|status|j?id|\w+(?:_id|Id)|args(?:repr)?)": ?("(?>[^"\\]|\\.)*+"|\d+|\[[^\[\]]*\])'
 )
-_BINARY = re.compile("[\x00-\x08\ufffd]")
+_BINARY = re.compile("[\0\ufffd]")
+# In order: a UUID; an email address; base64, which has capitals in a row, unlike camelCase; a word with a digit, other
+# than the version of an API; and hexadecimal letters, since one in 360 six-digit IDs has nothing else.
 _ID = re.compile(
     r"""(?x) (?<![^\W_]) (?:
         [0-9a-fA-F]{8} (?:-[0-9a-fA-F]{4}){3} -[0-9a-fA-F]{12}
-      | (?<![.+-]) [\w.+-]{1,64} (?:@|%40) [\w.-]+  # an email address, or Celery's name for a worker
-      | (?=[\w-]{0,64}?[a-z][A-Z]{2}) [\w-]{16,}  # base64, unlike camelCase, has capitals in a row
-      | (?!v\d\b) [^\W_]*? \d [^\W_]*  # a word with a digit, other than the version of an API
-      | [a-f]{6,}  # one short hexadecimal ID in 360 has no digit
+      | (?<![.+-]) [\w.+-]{1,64} (?:@|%40) [\w.-]+
+      | (?=[\w-]{0,64}?[a-z][A-Z]{2}) [\w-]{16,}
+      | (?!v\d\b) [^\W_]*? \d [^\W_]*
+      | [a-f]{6,}
     ) (?![^\W_])"""
 )
 

@@ -1,0 +1,93 @@
+"""The text and shape of single requests."""
+# ruff: noqa: S608
+
+from __future__ import annotations
+
+import json
+import random
+import uuid
+
+import pytest
+
+from tests.cluster.net.decoding.conversations import CLIENT, SECRET, STARTUP, decode, pg, post, resp
+
+
+def query(sql):
+    return STARTUP + pg("Q", sql)
+
+
+def decode_request(data, **options):
+    [event] = decode([(CLIENT, data)], **options)
+    return event.request
+
+
+def test_shape_is_the_same_for_any_id():
+    rng = random.Random(0)
+    numbers = [rng.getrandbits(128) for _ in range(50)]
+    ids = ["7", "abcdef", "a@example.com", "1798801249.1", "-qXZtw_LmnoPQrstuv", *(f"{n:x}"[:6] for n in numbers)]
+    for each in [*ids, *(str(uuid.UUID(int=n)) for n in numbers)]:
+        rows = ", ".join([f"('{each}', -1.5, NULL)"] * rng.randint(1, 3))
+        shapes = {
+            post(f"/v1/orders/{each}/pay?at={each}", each): "POST /v1/orders/?/pay",
+            resp("set", f"lock:{each}", each): "SET lock:?",
+            resp("EVALSHA", "c3f8721cbb97", "1", f"job:{each}", each): "EVALSHA c3f8721 job:?",
+            resp("EVALSHA", "c3f8721cbb97", "0", each): "EVALSHA c3f8721",
+            resp("XREADGROUP", "GROUP", "g", each, "STREAMS", "jobs", ">"): "XREADGROUP jobs",
+            query(f"INSERT INTO t2 VALUES {rows} /* {each} */"): "INSERT INTO t2 VALUES (?)",
+            query(f'SAVEPOINT "s{rng.randrange(999)}_x1"'): "SAVEPOINT ?",
+        }
+        assert [decode_request(data).shape for data in shapes] == list(shapes.values())
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        query(f"CREATE ROLE a PASSWORD E'\\'{SECRET}'"),
+        query(f"ALTER ROLE a PASSWORD $x$'{SECRET}$x$"),
+        query(f"ALTER ROLE a PASSWORD '{SECRET}{'x' * 20_000}'"),
+        query(f"UPDATE users SET hash = crypt('{SECRET}', salt)"),
+        query(f"INSERT INTO users (a, password) VALUES (f(1, 2), 'x'), ('b', '{SECRET}')"),
+        query(f"INSERT INTO users (a) VALUES (1) ON CONFLICT (a) DO UPDATE SET password = lower('{SECRET}')"),
+        query(f"""SELECT 1 FROM auth_token WHERE "auth_token"."key" = '{SECRET}'"""),
+        query(f"CREATE SUBSCRIPTION s CONNECTION 'host=a password={SECRET}'"),
+        resp("auth", "user", SECRET),
+        resp("ACL", "SETUSER", "a", f">{SECRET}"),
+        resp("CONFIG", "SET", "requirepass", SECRET),
+        resp("MIGRATE", "host", "1", "k", "0", "5", "AUTH2", "user", SECRET),
+        resp("SET", "url", f"redis://:{SECRET}@host"),
+        post(f"/a?access_token={SECRET}&key={SECRET}", ""),
+        post(f"http://user:{SECRET}@host/reset-password/{SECRET}", ""),
+        post("/a", f"user%5Bpassword%5D=a,{SECRET}&b=1"),
+        post("/a", json.dumps({"apiKey": f'a", {SECRET}', "secrets": [1, SECRET]}, indent=2)),
+        post("/a", json.dumps({"body": json.dumps({"token": f"a {SECRET}"})})),
+        post("/a", f'["Bearer {SECRET}", "eyJhbGciOiJ9.e30.{SECRET}"]'),
+        post("/login", SECRET),
+        post("/a", SECRET, "Content-Type: multipart/form-data\r\n"),
+    ],
+    ids=lambda _: "",
+)
+def test_secret_is_masked(data):
+    assert SECRET not in repr(decode_request(data))
+
+
+def test_known_password_is_masked_anywhere():
+    assert decode_request(resp("SET", "k", SECRET), passwords=[SECRET]).text == "SET k ***"
+
+
+def test_values_beside_a_secret_remain():
+    sql = "UPDATE t SET password = {}, fencing_token = 33 WHERE author = 'ann' LIMIT 1"
+    assert decode_request(query(sql.format("'x'"))).text == sql.format("'***'")
+    assert decode_request(post("/a", "password=x&order=7")).text == "POST /a password=***&order=7"
+
+
+def test_long_request_keeps_what_identifies_it():
+    job = json.dumps({"body": "x" * 500, "task": "send", "id": "5ae301", "root_id": "5ae301"})
+    assert decode_request(resp("LPUSH", "q", job)).text == 'LPUSH q {"task": "send", "id": "5ae301", …}'
+    columns = ", ".join(f'"t"."c{number}"' for number in range(50))
+    assert decode_request(query(f"SELECT {columns} FROM t WHERE id = 7")).text == "SELECT t.c0, … FROM t WHERE id = 7"
+
+
+def test_only_setup_and_health_checks_are_routine():
+    routine = [query("select 1"), query("SET x = 1"), resp("PING"), b"GET /healthz HTTP/1.1\r\n\r\n"]
+    work = [query("select 1 from t"), query("SET x = 1; DELETE FROM t"), resp("SET", "k", "v"), post("/ready", "")]
+    assert [data for data in routine + work if decode_request(data).is_routine] == routine
