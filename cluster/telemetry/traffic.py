@@ -271,7 +271,9 @@ class LostChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class CrashObserved(msgspec.Struct, frozen=True, array_like=True, tag="own-crash"):
-    """What the simulator knows about the crash or power loss that strikes `node` at `at_us`. One can have two events.
+    """What the simulator knows about a crash, power loss or pause that strikes `node` at `at_us`.
+
+    One fault can have two events.
 
     Attributes:
         point: Where the process stopped, such as "between writing `log` and syncing it", or "".

@@ -122,8 +122,8 @@ class Context:
             text += f" for {format_duration(duration_us)}"
         if end and end.reason == "failed":
             text += ", and fails"
-        killed = began.targets if began.kind in _KILLING_VERBS else ()
-        crashes = [crash for node in killed for crash in self._crashes[began.at_us, node]]
+        stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause") else ()
+        crashes = [crash for node in stopped for crash in self._crashes[began.at_us, node]]
         for crash in crashes:
             if crash.point:
                 text += f" {crash.point}" if len(nodes) == 1 else f", {crash.node} {crash.point}"

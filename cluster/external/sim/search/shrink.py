@@ -339,7 +339,8 @@ def _remove_faults(search: Shrinker) -> None:
 
 def _remove_points(search: Shrinker) -> None:
     """Try a plain crash in place of each one at a crash point: some time before the point, or else after it."""
-    for point in search.setup.crash_points:
+    # A point at a request stays, because it names what the fault interrupted.
+    for point in (each for each in search.setup.crash_points if not each.is_request):
         setup = search.setup
         guesses = [replace(setup, crash_points=tuple(each for each in setup.crash_points if each != point))]
         later = (line for line in search.best.injected if line.at_us >= point.at_us)

@@ -234,6 +234,7 @@ class Programs:
                 program.process.expects_hang = self.expects_hang
                 turn = program.process.start(self._clock.lab_us)
         except NodeExited as exited:
+            program.host.stop_reading()  # no fault can follow its last request
             self._handle_output(program, exited.turn)
             self.kill(program)
             program.on_exit(exited)

@@ -92,7 +92,13 @@ class ServerRun(Run):
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
                 )
                 self._points = PointStriker(
-                    setup, self._nodes, self._commands, self.clock, self._report_crash, self._reach.acting
+                    setup,
+                    self._nodes,
+                    self._commands,
+                    self.clock,
+                    self._report_crash,
+                    self._report_request,
+                    self._reach.acting,
                 )
                 self._commands.striker.find_leader = self._find_leader
                 self._roles = StatedRoles(engine.states.tracker)
@@ -134,7 +140,7 @@ class ServerRun(Run):
             fault_points=self._points.fault_points,
             situations={
                 **outcome.situations,
-                Situation.FILE_CRASH: len(self._points.fault_points),
+                Situation.FILE_CRASH: self._points.file_crash_count,
                 Situation.TEARABLE_WRITE: sum(machine.tearable_count for machine in self._nodes.machines.values()),
                 Situation.TORN_WRITE: sum(change.is_torn for change in outcome.lost_changes),
             },
@@ -185,6 +191,10 @@ class ServerRun(Run):
             self._run_until(self._is_history_violated, self._began_us + self._ended_us)
             self._ended_us = self._elapsed_us
         self._points.stop()
+
+    def _report_request(self, node: NodeId, point: str) -> None:
+        if self._listener is not None:
+            self._listener(traffic.CrashObserved(self.clock.lab_us, node, point))
 
     def _admit_operation(self, at_us: Micros) -> bool:
         return self._commands.striker.pacer.admit_operation(at_us)

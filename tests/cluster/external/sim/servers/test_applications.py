@@ -1,12 +1,16 @@
 """Drivers and checks in the simulator."""
 
 import json
+import re
 
 import pytest
 
 import faultline
+from cluster.causes.own.failure_story.builder import build_failure_story
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.commands import model
 from cluster.core.errors import UsageError
+from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
@@ -110,3 +114,54 @@ def test_only_a_driver_fails_by_exiting_during_a_fault(run, keys, error):
     outcome = run(describe_shop(fragile + check_table("true", "true")), "at 1 crash api for 500ms")
     assert [error in each.evidence for each in outcome.findings] == ([True] if error else [])
     assert error or any(note.startswith("fragile exited") for note in outcome.notes.values())
+
+
+# The lease ends 30 s after it was taken. A worker that is paused for longer overwrites the other's update.
+LOCKING_WORKER = """
+import urllib.request as web
+def call(path):
+    return web.urlopen('http://127.0.0.1:{store.client}/' + path).read().decode()
+while True:
+    if call('lock/{index}') == 'yes':
+        call('write/%d' % (int(call('read')) + 1))
+    time.sleep(0.7)
+"""
+LOCK_STORE = """
+listener = socket.create_server(('127.0.0.1', {client}))
+value = expiry = 0
+while True:
+    with listener.accept()[0] as connection:
+        request = connection.recv(999).decode()
+        if not request:
+            continue
+        _, verb, *argument = request.split()[1].split('/')
+        body = str(value)
+        if verb == 'lock' and time.time() > expiry:
+            body, expiry = 'yes', time.time() + 30
+        elif verb == 'write':
+            if int(argument[0]) < value:
+                print('an update was lost', file=open('{data}/lost', 'w'), flush=True)
+            value, expiry = int(argument[0]), 0
+        connection.send(b'HTTP/1.0 200 OK\\r\\n\\r\\n' + body.encode())
+"""
+
+
+def test_long_pause_at_a_request_outlasts_a_lease_and_replays_exactly(tmp_path):
+    path = tmp_path / "lock.toml"
+    path.write_text(
+        python_table("server.store", LOCK_STORE, "ports = ['client']\nfile.lost = ''")
+        + python_table("server.worker", LOCKING_WORKER, "count = 2\ndepends_on = ['store']")
+        + check_table("no-lost-update", "cat {store.data}/lost")
+    )
+    with open_sweep(path, for_s=0, faults="pause") as (launcher, plan):
+        for seed in range(20):
+            records = StoryRecords()
+            outcome = run_program(launcher, choose_setup(plan, seed), records.add)
+            if outcome.findings:
+                break
+        assert run_program(launcher, outcome.setup).trace_hash == outcome.trace_hash
+    story = build_failure_story(records)
+    assert story.headline == "an update was lost"
+    pause = r"worker\d is paused for [\d.]+ s between sending `GET /(read|lock/\?)` and reading the response"
+    assert any(re.fullmatch(pause, line.text) for line in story.lines)
+    assert max(point.for_us for point in outcome.setup.crash_points) > 30 * SECOND
