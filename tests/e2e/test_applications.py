@@ -59,3 +59,14 @@ def test_presets_keep_acknowledged_writes_through_a_crash(tmp_path):
         lab.run("crash db,cache for 1ms")
         report = lab.finish()
     assert (report.verdict, report.checks["kept"].checked) == ("pass", 1)
+
+
+async def test_heal_does_not_repeat_the_work_of_a_finished_driver(tmp_path):
+    (tmp_path / "shop.toml").write_text(describe_shop())
+    async with faultline.Lab(servers=tmp_path / "shop.toml", params={"orders": 12}) as lab:
+        async for event in lab.events():
+            if isinstance(event, faultline.NodeChanged) and event.state == "down":
+                break
+        await lab.heal()
+        report = await lab.finish()
+    assert report.verdict == "pass"

@@ -226,13 +226,17 @@ class EngineLab:
         client = self._client
         await client.resume_if_frozen()
         await client.execute("heal")  # rejected if there is nothing to heal
-        for name in [name for name, node in client.view.nodes.items() if node.process == "down"]:
+        # A driver may have finished, and must not repeat its work.
+        drivers = {server.node for server in client.view.servers if server.is_driver}
+        for name in [
+            name for name, node in client.view.nodes.items() if node.process == "down" and name not in drivers
+        ]:
             await client.execute(f"restart {name}")  # rejected if healing has restarted it
         needs_leader = not client.view.has_user_nodes or any(server.has_role for server in client.view.servers)
 
         def is_ready() -> bool:
             view = client.view
-            are_up = all(node.process == "up" for node in view.nodes.values())
+            are_up = all(node.process == "up" or name in drivers for name, node in view.nodes.items())
             return are_up and client.are_faults_applied() and (not needs_leader or bool(find_running_leader(view)))
 
         await _wait(client, is_ready, self._ready_timeout_s, "the cluster did not recover")

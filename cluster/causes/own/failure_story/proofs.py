@@ -37,9 +37,9 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
     """Return a story with only the proof. If the records lack one, its only line is the checker's report."""
     check = status.check_name
     if view.lab and check in view.lab.checks:
-        # Any fault of the run can have done what the check finds at its end.
+        # Any fault of the run, on any server, can have done what the check finds at its end.
         text = f"the check {check} fails"
-        line = StoryLine(status.at_us, "check", (), text, is_wrong=True, requested_us=view.lab.at_us + 1)
+        line = StoryLine(status.at_us, "check", tuple(view.nodes), text, is_wrong=True, requested_us=view.lab.at_us + 1)
         return FailureStory(check, status.evidence, (line,))
     operations = records.list_operations()
     if (proof := records.state_violations.get(check)) and proof.facts:

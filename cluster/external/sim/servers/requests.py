@@ -53,7 +53,7 @@ class RequestReader:
 
 
 def _shorten(shape: str) -> str:
-    return shape if len(shape) <= _SHAPE_CHARS_MAX else f"{shape[:_SHAPE_CHARS_MAX]}…"
+    return shape if len(shape) <= _SHAPE_CHARS_MAX else f"{shape[:_SHAPE_CHARS_MAX].rsplit(' ', 1)[0]} …"
 
 
 class RequestAimer:
