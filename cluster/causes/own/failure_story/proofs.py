@@ -40,7 +40,9 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
         # Any fault of the run, on any server, can have done what the check finds at its end.
         text = f"the check {check} fails"
         line = StoryLine(status.at_us, "check", tuple(view.nodes), text, is_wrong=True, requested_us=view.lab.at_us + 1)
-        return FailureStory(check, status.evidence, (line,))
+        # A bare ID or number says nothing without the check's name.
+        is_sentence = " " in status.evidence.partition("(")[0].strip()
+        return FailureStory(check, status.evidence if is_sentence else f"{check}: {status.evidence}", (line,))
     operations = records.list_operations()
     if (proof := records.state_violations.get(check)) and proof.facts:
         return _describe_states(proof, operations)

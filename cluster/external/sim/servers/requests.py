@@ -43,7 +43,9 @@ class RequestReader:
         shapes = list(dict.fromkeys(_shorten(request.shape) for request in requests if not request.is_routine))
         if not shapes:
             return
-        if shapes[0].upper().rstrip(";") in _COMMITS and self._previous:
+        if shapes[-1].startswith("EXEC"):  # its shape lists the commands of its transaction
+            shapes = shapes[-1:]
+        elif shapes[0].upper().rstrip(";") in _COMMITS and self._previous:
             shapes.insert(0, self._previous)
         self._previous = shapes[-1]
         self._on_request("; ".join(shapes if len(shapes) <= 3 else [*shapes[:2], "…", shapes[-1]]))

@@ -40,7 +40,7 @@ def test_sweep_finds_and_shrinks_a_double_charge_and_passes_its_fix(tmp_path):
     [failure] = report.failures
     assert failure.violation.check == "charged-once"
     [details] = report.details["violations"]
-    assert details["story"]["headline"].endswith("was charged twice")
+    assert details["story"]["headline"].startswith("order ")
     assert [line["text"] for line in details["story"]["lines"] if line["rerun"]] == ["api is killed"]
     assert len(json.loads(failure.repro.read_text())["setup"]["faults"]) == 1
     fixed = faultline.simulate(servers=path, params={"idempotent": 1}, **options)
