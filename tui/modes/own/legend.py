@@ -161,7 +161,7 @@ def legend(ui: UiState, kind: LabKind) -> Legend:
 
 def application_legend(ui: UiState) -> Legend:
     """Return the legend for an application, which has no leader, no term and no rumor."""
-    sections = legend(ui, LabKind.SERVERS)
+    sections = dict(legend(ui, LabKind.SERVERS))
     if "Servers" in sections:
         sections["Servers"] = [
             node_symbol("follower", "running"),
