@@ -17,6 +17,7 @@ PURE = (
     "cluster/faults/",
     "cluster/commands/",
     "cluster/telemetry/",
+    "cluster/net/decoding/",
     "cluster/net/wire.py",
     "cluster/storage/wal.py",
     "cluster/storage/wal_replay.py",
