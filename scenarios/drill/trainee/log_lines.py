@@ -18,6 +18,7 @@ from cluster.text.durations import format_minutes
 Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 _DIGIT = re.compile(r"\d")  # marks a word that varies between repetitions of a line, such as an ID or a duration
 _JSON_MESSAGE = re.compile(r'"msg":"([^"]*)"')  # etcd logs JSON objects
+_QUOTED = re.compile(r'(?<!\S)["“]([^"”]+)["”](?!\S)')
 
 
 class ObservedLine(msgspec.Struct, frozen=True, dict=True):
@@ -94,7 +95,10 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
 
 
 def split_search_terms(phrase: str) -> list[str]:
-    """Return the texts that a line must all contain to match a search: its words, or the whole of a quoted phrase."""
+    """Return the texts that a line must all contain to match a search: its words, and its quoted phrases."""
+    words = _QUOTED.sub(" ", phrase)
+    if words != phrase and '"' not in words:  # other quotes are part of one phrase, as in a line of JSON
+        return [*(text.lower() for text in _QUOTED.findall(phrase)), *normalize_phrase(words).split()]
     normalized = normalize_phrase(phrase)
     is_quoted = phrase.lstrip("/ ").startswith(('"', "'", "“"))
     return [normalized] if normalized and is_quoted else normalized.split()

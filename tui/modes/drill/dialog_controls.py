@@ -37,6 +37,9 @@ class DialogControls:
         pane = self._store.ui.pane
         if dialog in ("hint", "resolve", "severity") and not self._require_page():
             return
+        if dialog == "mitigate" and view.has_shell:
+            self._dashboard.show_toast("press ! to repair the servers in the shell")
+            return
         # These dialogs ask for a judgement, so they preselect only the trainee's own earlier answer.
         answers = {"diagnose": view.diagnosis_index, "severity": view.severity - 1 if view.severity else None}
         index = answers.get(dialog, 0)

@@ -26,9 +26,8 @@ _ADVICE = {
         *(Reason.NO_EVIDENCE, Reason.SYMPTOMS_ONLY, Reason.WEAK_EVIDENCE, Reason.UNSUPPORTED_DIAGNOSIS),
     ),
     "Acknowledge the page at once": (Reason.NO_ACK, Reason.LATE_ACK),
-    "Declare a severity early, by the impact on customers": (
-        *(Reason.NO_SEVERITY, Reason.LATE_SEVERITY, Reason.WRONG_SEVERITY),
-    ),
+    "Declare a severity early": (Reason.NO_SEVERITY, Reason.LATE_SEVERITY),
+    "Choose the severity by what customers cannot do; the policy gives another level": (Reason.WRONG_SEVERITY,),
     "Post a status update early, and regularly after that": (Reason.NO_UPDATE, Reason.LATE_UPDATE),
     "Check the charts before you call an incident over": (Reason.FALSE_UPDATE, Reason.PREMATURE_RESOLVE),
     "Answer a stakeholder promptly, with figures from the charts": (

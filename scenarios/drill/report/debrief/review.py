@@ -59,7 +59,7 @@ def _list_answers(saved: SavedDrill) -> Iterator[Statement]:
     elif score.times.recover_s is None:
         yield Statement("recovered", "good")
     else:
-        yield Statement(f"mitigated in {format_minutes(score.times.recover_s)}", "good")
+        yield Statement(f"mitigated in {format_minutes(round(score.times.recover_s))}", "good")
     if score.is_diagnosis_correct:
         yield Statement("right diagnosis", "good")
     else:
@@ -126,7 +126,7 @@ def _list_server_findings(log: DrillLog, outcome: ServerOutcome) -> Iterator[Sta
     if trial is not None and trial.verdict == "passed":
         yield Statement(f"trial: {repairs.describe_trial(trial)}", "good")
     if free := [each.text for each in outcome.leftovers or () if not each.is_charged]:
-        yield Statement(f"changed, at no cost: {'; '.join(free)}")
+        yield Statement(f"still in place, at no cost: {'; '.join(free)}")
     if outcome.leftovers == ():
         yield Statement("no needless change was found", "good")
 
@@ -146,4 +146,4 @@ def _list_left_settings(saved: SavedDrill) -> Iterator[Statement]:
         if assessment in _COSTLY_CHANGES:
             yield Statement(f"{change} was {_COSTLY_CHANGES[assessment]}, and is still set", "bad")
     if others := [change for change, assessment in left if assessment not in _COSTLY_CHANGES]:
-        yield Statement(f"left changed: {', '.join(others)}")
+        yield Statement(f"still in place: {', '.join(others)}")

@@ -56,7 +56,9 @@ def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
 
 
 def _build_step(records: Sequence[ActionRecord], sequel: Statement) -> Step:
-    return Step(records[0].at_s, tuple(map(_name_action, records)), sequel)
+    # A small screen cuts the list short, and most commands that fail are typos.
+    ranked = sorted(records, key=lambda record: bool(record.exit_code))
+    return Step(records[0].at_s, tuple(map(_name_action, ranked)), sequel)
 
 
 def _name_action(record: ActionRecord) -> str:
@@ -65,7 +67,7 @@ def _name_action(record: ActionRecord) -> str:
         return f"restart {text}"
     if record.release:
         return f"rollback {record.release} ({text})"
-    return f"{text} (exit {record.exit_code})" if record.exit_code else text
+    return f"{text} (failed)" if record.exit_code else text
 
 
 def _compare_batches(group: ChangeGroup, meter: ImpactMeter) -> Statement:
@@ -166,9 +168,8 @@ class _Aftermath:
         if not has_ended:
             return self._compare_shares(first)
         stopped = f"failures stopped {self._format_delay(first.ended_s)}"
-        added = (each for each in self._outcome.added_outages if self._began_s <= each.began_s <= first.ended_s)
-        if (downtime_s := sum(each.downtime_s for each in added)) >= _SPIKE_S:
-            stopped = f"{format_duration(downtime_s)} of extra downtime, and then failures stopped"
+        if extra := self._describe_extra_downtime(first):
+            stopped = f"{extra}, and then failures stopped"
         if later:
             return Statement(f"{stopped}, but only for {format_duration(later[0].began_s - first.ended_s)}", "warn")
         return Statement(stopped, "good")
@@ -181,12 +182,21 @@ class _Aftermath:
         if abs(after - before) >= _SHARE_STEP:
             text = f"failures {'rose' if after > before else 'fell'} from {before:.0%} to {after:.0%}"
             return Statement(text, "bad" if after > before else "warn")
+        if extra := self._describe_extra_downtime(outage):
+            return Statement(f"{extra}, then {after:.0%} affected again", "bad")
         seconds = range(int(self._began_s), int(min(self._until_s, self._done_s + _WINDOW_S)) - _SPIKE_S + 1)
         peak = max((self._measure(second, second + _SPIKE_S) or 0.0 for second in seconds), default=0.0)
         is_steady = outage.quiet_s == _QUIET_S  # an incident that comes in bursts has peaks of its own
         if is_steady and peak - max(before, after) >= 2 * _SHARE_STEP:  # doubled, because a short window is noisier
             return Statement(f"failures peaked at {peak:.0%}, then {after:.0%} again", "bad")
         return Statement(f"no change: {after:.0%} still affected")
+
+    def _describe_extra_downtime(self, outage: _Spell) -> str:
+        """Describe the failures that the incident alone would not have caused, or return "" for less than a second."""
+        until_s = min(outage.ended_s, self._until_s)
+        added = (each for each in self._outcome.added_outages if self._began_s <= each.began_s < until_s)
+        downtime_s = sum(each.downtime_s for each in added)
+        return f"{format_duration(downtime_s)} of extra downtime" if downtime_s >= 1 else ""
 
     def _measure(self, from_s: float, to_s: float) -> float | None:
         """Return the share of failures in the whole seconds of a period, or None if it has no requests."""

@@ -31,10 +31,11 @@ _ALL_CLEAR = re.compile(
     r"(?:['’]s| is| are| looks| was| has| has been)?(?: now| all| fully)?"
     r" (?:fine|good|well|ok|okay|clear|healthy|normal|back to normal|fixed|resolved|recovered|over)"
     r"|resolved|recovered|back to normal|false alarm|nothing is wrong"
-    r"|no (?:customer |user )?impact|no (?:customers|users) (?:are |were )?affected"
+    r"|(?P<no_impact>no (?:customer |user )?impact|no (?:customers|users) (?:are |were )?affected)"
     r")(?: now| again| here)?\s*(?:[.,;!]|$)",
     re.IGNORECASE,
 )
+_UNNOTICED_SEVERITY = 3  # by the policy, no customer notices such an incident
 
 
 def communication_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> Iterator[Deduction]:
@@ -81,7 +82,9 @@ def _update_deduction(log: DrillLog, points: float, times: ResponseTimes) -> Ded
         return Deduction(Reason.NO_UPDATE, points, "no status update", COMMUNICATION_PART)
     for index, record in enumerate(log.actions):
         claim = _ALL_CLEAR.search(record.action.argument) if record.action.verb == Verb.UPDATE else None
-        if claim is not None and not _may_be_over(log, record.at_s):
+        if claim is None or (claim["no_impact"] and log.rubric.severity == _UNNOTICED_SEVERITY):
+            continue
+        if not _may_be_over(log, record.at_s):
             text = f'a status update said "{claim["claim"]}" while the incident was going on'
             return Deduction(Reason.FALSE_UPDATE, points, text, COMMUNICATION_PART, index)
     return late_deduction(

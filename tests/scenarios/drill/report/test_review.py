@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.server_outcome import Leftover, Outage, ServerOutcome, TrialResult
+from scenarios.drill.engine.server_outcome import AddedOutage, Leftover, Outage, ServerOutcome, TrialResult
 from scenarios.drill.report.debrief.advice import ADVICE_BY_REASON
 from scenarios.drill.report.debrief.read_only import is_read_only
 from scenarios.drill.report.debrief.review import build_review
@@ -80,6 +80,12 @@ def test_pause_between_bursts_is_no_repair():
     assert [tone for _, tone in sequels] == ["text", "good"]
 
 
+def test_restart_during_the_incident_is_named_as_extra_downtime():
+    added = (AddedOutage(60.2, 63, 14, 1.5, "restart db1"),)
+    review = review_servers([(40, 145, 5)], [(60, "restart db1")], added_outages=added)
+    assert list_sequels(review) == [("2 s of extra downtime, then 50% affected again", "bad")]
+
+
 def test_last_step_has_no_result_if_the_drill_ends_with_it():
     assert list_sequels(review_servers([(40, 145, 5)], [(144, "app rollback")])) == [
         ("unknown: the drill ended", "text")
@@ -102,7 +108,7 @@ def test_findings_put_what_cost_points_first():
     assert [(each.text, each.tone) for each in review.findings] == [
         ("trial: after a stall, the storm returned", "bad"),
         ("5.13 is still rolled back", "bad"),
-        ("changed, at no cost: app has pool 8", "text"),
+        ("still in place, at no cost: app has pool 8", "text"),
     ]
     assert review.answers[-1].text == "cause still present"
 
@@ -124,7 +130,7 @@ def test_incident_drill_lists_its_changes_and_what_is_still_set():
     ]
     assert [each.text for each in review.findings] == [
         "ttl_ms=2000 was needless, and is still set",
-        "left changed: fencing=on",
+        "still in place: fencing=on",
     ]
     assert review.advice.startswith("Change only what the evidence points to")
 

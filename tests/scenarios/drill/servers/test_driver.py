@@ -51,6 +51,7 @@ class ScriptedDriver(driver.ServerDriver):
 
     async def _inject_cause(self):
         self._injection_s = self._observer.began_s + 1, self._observer.began_s + 2
+        self._triggered_s = self._injection_s[0]
 
     async def check_cause(self):
         return ScriptResult(self.check_exit_code, [])

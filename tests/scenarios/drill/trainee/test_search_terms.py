@@ -11,7 +11,13 @@ LINES = ("refunded order=order-1020 what=goods", "refunded order=order-1020 what
 
 @pytest.mark.parametrize(
     ("phrase", "indexes"),
-    [("Refunded order-1020 goods", [0]), ("goods refunded", [0, 2]), ('"goods refunded"', [2]), ("/shipping/", [1])],
+    [
+        ("Refunded order-1020 goods", [0]),
+        ("goods refunded", [0, 2]),
+        ('"goods refunded"', [2]),
+        ("/shipping/", [1]),
+        ('"refunded order" goods', [0]),
+    ],
 )
 def test_search_matches_all_words_or_a_quoted_phrase(phrase, indexes):
     assert find_matches(LINES, split_search_terms(phrase)) == indexes

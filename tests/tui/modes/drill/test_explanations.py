@@ -25,7 +25,7 @@ def test_summary_and_timeline_count_the_business_unit() -> None:
     results = tuple(replace(b, truth=replace(b.truth, impact=361)) if b.violations else b for b in log.batches)
     debrief = build_debrief(score_and_save(replace(log, batches=results), CARD, None, blind=True), CARD, EFFECTS)
     impacted = replace(INVESTIGATING.batches[-1], impact=361)
-    view = replace(INVESTIGATING, batches=(impacted,), impact_unit=debrief.impact_unit)
+    view = replace(INVESTIGATING, batches=(impacted,), impact_unit=CARD.drill.impact.many)
     for text in (render(summary, view), render(timeline, replace(view, debrief=debrief))):
         assert "361" in text
         assert "✖10" not in text

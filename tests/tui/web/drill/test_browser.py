@@ -246,6 +246,8 @@ async def test_phone_is_readable_and_works_by_touch(browser: Browser, drill: Ste
     await wait_for_text(phone, "Bob ack")
     await drill.run_to_debrief()
     await wait_for_text(phone, "Same cause: recovery never →")
-    await phone.get_by_role("button", name="tab").tap()
-    await wait_for_text(phone, "this drill")
+    await wait_for_text(phone, "WHAT YOU DID")
+    for heading in ("TIMELINE", "this drill"):
+        await phone.get_by_role("button", name="tab").tap()
+        await wait_for_text(phone, heading)
     await save_screenshots("debrief", {"phone": phone})

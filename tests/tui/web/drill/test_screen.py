@@ -66,7 +66,10 @@ async def test_browser_has_every_pane_of_the_terminal(drill: SteppedDrill) -> No
     console = open_console(drill, ANN)
     assert all(text in text_of(console) for text in ("ALERTS", "payment-worker", "METRICS", "CHANGES", "LOG", "▸ ack"))
     await drill.run_to_debrief()
-    assert all(f"╭─ {pane.title} " in text_of(console) for pane in DebriefScreen.PANES)
+    review = text_of(console)
+    press(console, "tab")
+    assert all(text in review for text in ("✓ mitigated", "WHAT YOU DID", "Discuss"))
+    assert all(f"╭─ {pane.title} " in review + text_of(console) for pane in DebriefScreen.PANES)
 
 
 async def test_click_focuses_a_pane(drill: SteppedDrill) -> None:

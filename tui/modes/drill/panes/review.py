@@ -38,7 +38,7 @@ _LAYOUTS = (
     *(_Layout(height, 4, 30, 30, 3, has_gaps=True, has_lesson=True) for height in (5, 3)),
     *(_Layout(3, 3, 30, 30, questions, has_gaps=True) for questions in (3, 2)),
     _Layout(3, 3, 30, 30, 3),
-    _Layout(2, 2, 30, 30, 3),
+    _Layout(2, 3, 30, 30, 2),
     _Layout(2, 2, 30, 30, 2),
     *(_Layout(height, 1, steps, 5, 2) for steps in (30, 9, 7, 6, 5) for height in (2, 1)),
     *(_Layout(1, 1, count + 1, count, 2) for count in (4, 3, 2)),
@@ -90,7 +90,9 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
 def _render_chart(review: Review, width: int, height: int, *, ascii: bool) -> list[Row]:
     label_width = max(_AXIS_WIDTH, len(review.chart_scale) + 2)
     axis = TimeAxis(0.0, max(review.duration_s, 1.0), max(1, width - label_width - 1))
-    lines = [render_rule((("IMPACT", "heading"),), width, ((review.impact, "text"),))]
+    impact: Span = review.impact, "text"
+    unknown = "   ? not measured" if any(each.height is None for each in review.chart) else ""
+    lines = [render_rule((("IMPACT", "heading"),), width, (impact, (unknown, "dim")), (impact,))]
 
     def add_chart(label: str, samples: Sequence[Sample], chart_height: int) -> None:
         for index, bars in enumerate(draw_bars(samples, axis, chart_height, top=1.0, ascii=ascii)):
@@ -146,7 +148,7 @@ def _render_marks(review: Review, axis: TimeAxis) -> list[Span]:
 
 
 def _render_steps(review: Review, layout: _Layout, width: int) -> list[Row]:
-    reads = f"; {format_count(review.read_count, 'command')} only read" if review.read_count else ""
+    reads = f" (without {format_count(review.read_count, 'read-only command')})" if review.read_count else ""
     captions = [((text, "dim"),) for text in (f"and what followed{reads}", "and what followed")]
     lines = [render_rule((("WHAT YOU DID", "heading"),), width, *captions)]
     if not review.steps:

@@ -30,7 +30,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if (impact := describe_impact(view)) and (impact[1] == "dim" or not view.has_steady_traffic):
         answers.insert(0, impact)
     elif impact and view.pages and all(style != "bad" for _, style in answers):
-        answers.append(impact)
+        # The first answer is never left out, and this one says when to resolve.
+        answers.insert(0 if impact[1] == "good" else len(answers), impact)
     if view.has_steady_traffic and (total := _count_impact(view)):
         answers.append((f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text"))
     for answer in sorted(answers[:0:-1], key=lambda answer: (answer[1] == "bad", answer[0][0] not in "✓○")):
