@@ -176,7 +176,7 @@ def test_all_clear_is_false_only_during_the_incident(text):
 
 
 def test_no_impact_is_true_of_an_incident_that_no_customer_notices():
-    log = build_log("xx..", f"{GOOD}; at 40 update n5 is lagging; no customer impact")
+    log = build_log("xx..", f"{GOOD}; at 40 update n5 is lagging. No customer impact")
     assert Reason.FALSE_UPDATE in losses(log)
     assert Reason.FALSE_UPDATE not in losses(replace(log, rubric=replace(log.rubric, severity=3)))
 

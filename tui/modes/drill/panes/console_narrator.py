@@ -197,7 +197,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
         )
     if len(view.pins) >= PINS_MIN:
         text = "Check whether a change fits the timing, then press d to diagnose."
-        text = text if view.changes else "Press d to diagnose."
+        text = text if view.changes else "When the evidence points to one cause, press d to diagnose."
     elif is_focused(ui, "log") and is_log_grouped(ui):
         text = "New kinds of lines come first. Select one with ↑ ↓, then press enter to read and pin its lines."
     elif is_focused(ui, "log") and view.pins:
