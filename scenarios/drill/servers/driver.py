@@ -305,6 +305,7 @@ class ServerDriver:
         mask = partial(mask_passwords, passwords=self._passwords)
         check = self._cause_check
         losses = self._ledger.group_losses()
+        sent, failed = measurements.count_by_second(self._requests)
         return ServerOutcome(
             source=self._drill.source,
             cause_code=self._drill.code,
@@ -320,8 +321,8 @@ class ServerDriver:
             inspection=self._inspection,
             trial=self._trial,
             leftovers=self._leftovers,
-            sent_by_second=measurements.count_by_second(self._requests),
-            failed_by_second=measurements.count_by_second([each for each in self._requests if each.has_failed]),
+            sent_by_second=sent,
+            failed_by_second=failed,
             alert=cause.alert,
             alert_periods=self._monitor.list_periods(cause.alert),
             detail_candidates=self._detail_candidates,

@@ -29,10 +29,17 @@ def find_outages(requests: Sequence[Request]) -> tuple[Outage, ...]:
     return tuple(Outage(span[0], span[-1], len(span)) for span in spans)
 
 
-def count_by_second(requests: Sequence[Request]) -> tuple[int, ...]:
-    """Count the requests that were sent in each second of the drill, until the last of them."""
-    counts = Counter(int(request.sent_s) for request in requests)
-    return tuple(counts[second] for second in range(max(counts, default=-1) + 1))
+def count_by_second(requests: Sequence[Request]) -> tuple[tuple[int, ...], tuple[int, ...]]:
+    """Count the requests that were sent in each second of the drill, and those among them that failed.
+
+    Omit the last seconds, whose slowest requests may still be unanswered. The others would look like a recovery.
+    """
+    last_s = max((request.answered_s for request in requests), default=0.0)
+    recent = (request.latency_s for request in requests if request.answered_s >= last_s - OUTAGE_GAP_S)
+    seconds = range(int(last_s - max(recent, default=0.0)))
+    sent = Counter(int(request.sent_s) for request in requests)
+    failed = Counter(int(request.sent_s) for request in requests if request.has_failed)
+    return tuple(sent[second] for second in seconds), tuple(failed[second] for second in seconds)
 
 
 def attribute_loss(lost: LostOrders, doomed_s: tuple[float, float]) -> DataLoss:

@@ -23,11 +23,12 @@ def review_servers(failures, commands, **fields):
     for tick in range(10 * END_S):
         tenths = next((tenths for began_s, ended_s, tenths in failures if began_s <= tick / 10 < ended_s), 0)
         requests.append(Request("write", tick, tick / 10, tick / 10, "refused" if tick * 7 % 10 < tenths else ""))
+    sent, failed = count_by_second(requests)
     outcome = ServerOutcome(
         source="postgres",
         outages=find_outages(requests),
-        sent_by_second=count_by_second(requests),
-        failed_by_second=count_by_second([request for request in requests if request.error]),
+        sent_by_second=sent,
+        failed_by_second=failed,
         **fields,
     )
     actions = tuple(
@@ -84,6 +85,12 @@ def test_restart_during_the_incident_is_named_as_extra_downtime():
     added = (AddedOutage(60.2, 63, 14, 1.5, "restart db1"),)
     review = review_servers([(40, 145, 5)], [(60, "restart db1")], added_outages=added)
     assert list_sequels(review) == [("2 s of extra downtime, then 50% affected again", "bad")]
+
+
+def test_unanswered_requests_at_the_end_do_not_look_like_a_recovery():
+    reads = [Request("read", second, second, second + 0.1) for second in range(20)]
+    writes = [Request("write", second, second, second + 5, "timeout") for second in range(15)]  # five are still pending
+    assert count_by_second([*reads, *writes]) == ((2,) * 14, (1,) * 14)
 
 
 def test_last_step_has_no_result_if_the_drill_ends_with_it():
