@@ -69,7 +69,7 @@ def test_past_drill_opens_its_debrief(runtime: Path) -> None:
         terminal.start("menu", XDG_STATE_HOME=str(runtime / "state"))
         terminal.until("MENU")
         terminal.type_line("vault-drill")
-        terminal.until("DEBRIEF", "88 of 100", "MITIGATIONS")
+        terminal.until("DEBRIEF", "88 of 100", "WHAT YOU DID")
         terminal.press("W")
         terminal.wait_for(lambda: any(runtime.glob("postmortem-vault-drill-*.md")))
         terminal.press("q")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import struct
-from uuid import UUID
 
 # By the OID of the type.
 _NUMBER_FORMATS = {21: "!h", 23: "!i", 20: "!q", 26: "!I", 700: "!f", 701: "!d"}
@@ -16,7 +15,7 @@ def convert_to_text(value: bytes, oid: int) -> bytes:
     if oid in _NUMBER_FORMATS and len(value) == struct.calcsize(_NUMBER_FORMATS[oid]):
         return str(struct.unpack(_NUMBER_FORMATS[oid], value)[0]).encode()
     if oid == _UUID and len(value) == 16:
-        return str(UUID(bytes=value)).encode()
+        return "-".join(part.hex() for part in struct.unpack("4s2s2s2s6s", value)).encode()
     if oid == _BOOLEAN:
         return b"t" if any(value) else b"f"
     if oid == _JSONB:

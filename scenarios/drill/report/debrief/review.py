@@ -85,7 +85,9 @@ def _describe_impact(log: DrillLog, meter: ImpactMeter) -> str:
         return meter.format(failed) if failed else "no request failed"
     if not impacted:
         return meter.describe_clean(log.valid_affected_batches)
-    return meter.format_total(impacted) if meter.count(impacted) else meter.describe(impacted).replace(" batch", " run")
+    if meter.count(impacted):
+        return meter.format_total(impacted)
+    return f"at worst, {meter.describe([min(impacted, key=lambda batch: batch.served)])}"
 
 
 def _build_chart(log: DrillLog, meter: ImpactMeter) -> tuple[tuple[ImpactPeriod, ...], str]:
