@@ -24,7 +24,7 @@ from tui.state import UiState
 # The names of the built-in lab's actions that also apply to user-supplied nodes.
 _SHARED_ACTION_NAMES = (
     *("create-partition", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
-    *("workload", "freeze", "to-leader", "mark", "filter", "inspect", "live", "faults"),
+    *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
     *("all-events", "adjacent-card", "layout", "command", "look-command"),
 )
 # Help texts that replace the built-in lab's, by action name.

@@ -1,39 +1,14 @@
-"""Helpers shared by the drill panes: headings, status glyphs for batches, focus and scrolling."""
+"""Helpers shared by the drill panes: headings, focus and scrolling."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.state import CONSOLE_PANES, DEBRIEF_PANES, DrillState
-from tui.modes.drill.view import BatchView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, width_of
 
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
-# The glyph and style for each batch state.
-BATCH_GLYPHS = {
-    BatchState.RUNNING: ("▸", "accent"),
-    BatchState.CLEAN: ("✓", "good"),
-    BatchState.IMPACTED: ("✖", "bad"),
-    BatchState.UNSCORED: ("?", "dim"),
-}
-
-
-def batch_status(batch: BatchView) -> Span:
-    """Return a batch's status label.
-
-    - `✓`: No customer was affected.
-    - `✖10`: The batch violated correctness, with a customer impact of 10.
-    - `↓40%`: The batch had no violations, but served only 40% of the requests.
-    - `✖`: No request failed, but the alert of a server drill's probe fired.
-    - `?`: The batch was not scored.
-    """
-    glyph, style = BATCH_GLYPHS[batch.state]
-    if batch.state == BatchState.IMPACTED and not batch.violations and batch.served < 1:
-        return f"↓{batch.served:.0%}", style
-    impact = batch.violations if batch.impact is None else batch.impact
-    return f"{glyph}{impact}" if batch.state == BatchState.IMPACTED and impact else glyph, style
 
 
 def render_heading(ui: UiState, pane: str, title: str, width: int, text: Row = (), hint: Row = ()) -> Row:
