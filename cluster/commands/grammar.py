@@ -85,6 +85,8 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
         parse=lambda part: parse(part, dialect),
     )
     line.accepts_endpoints = verb.group == "network" or verb.verb == "heal"
+    if verb.can_be_aimed and dialect.is_servers:
+        _take_aim(line)
     if verb.lasts:
         _take_duration_at_end(line, verb)
     return cast("Command", verb.read(line))
@@ -164,6 +166,23 @@ def _suggest_verb(verb: str, dialect: Dialect) -> str:
     return did_you_mean(
         verb, (*(known.name for known in VERBS), "kill", *(INCIDENT_VERBS_BY_NAME if dialect.is_incident else ()))
     )
+
+
+def _take_aim(line: Line) -> None:
+    """Move `after REQUEST` into `line.after`. Quotes are optional, and the duration may precede or follow it."""
+    words = line.words
+    index = next((index for index, word in enumerate(words) if word.key == "after"), None)
+    if index is None or line.dialect.parse_target("after"):  # a server can have that name
+        return
+    begin, end = words[index].column - 1 + len(words[index].text), len(line.text)
+    duration: list[Word] = []
+    if len(words) > index + 2 and parse_duration(words[-1].text) is not None and line.text.rstrip()[-1].isalpha():
+        duration = words[-2:] if words[-2].key == "for" else words[-1:]
+        end = duration[0].column - 1
+    line.after = strip_outer_quotes(line.text[begin:end]).strip()
+    if not line.after:
+        raise incomplete_command(line.text, "a part of a request, such as COMMIT or POST /orders")
+    words[index:] = duration
 
 
 def _take_duration_at_end(line: Line, verb: Verb) -> None:

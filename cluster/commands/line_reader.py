@@ -30,6 +30,7 @@ class Line:
         words: The words that have not been consumed.
         accepts_duration: Whether the verb accepts a trailing `for 3s`.
         for_us: That duration, or 0 if none was given.
+        after: The pattern of a trailing `after REQUEST`, or "".
         accepts_endpoints: Whether a target can be `client` or a port.
         parse: Parses a nested command, as in `every 5s COMMAND`.
     """
@@ -51,6 +52,7 @@ class Line:
         self.accepts_duration = accepts_duration
         self.parse = parse
         self.for_us = 0
+        self.after = ""
         self.accepts_endpoints = False
 
     def take(self, expected: str) -> Word:

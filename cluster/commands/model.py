@@ -15,7 +15,7 @@ from cluster.commands.verbs.machine import Disk, Drift, Skew
 from cluster.commands.verbs.membership import Add, Forget, Remove, Replace, Rumour, Timeout, Transfer
 from cluster.commands.verbs.network import Latency, LinkCommand, RandomLinkFault, Throttle, Truncate
 from cluster.commands.verbs.partitions import Blackhole, Isolate, Partition, Refuse, Reject, ShapedPartition
-from cluster.commands.verbs.processes import Action, Crash, Pause, Power, Restart, Resume, Stop, Wipe
+from cluster.commands.verbs.processes import Action, Crash, LoseResponse, Pause, Power, Restart, Resume, Stop, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Expect, Repeat
 from cluster.commands.verbs.settings import SetSetting, Tune
@@ -27,6 +27,7 @@ PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, wh
 
 Fault = Partition | ShapedPartition | Isolate | Pause | Crash | LinkCommand | Refuse | Skew | Drift | Disk | Action
 SelectiveFault = Partition | Latency | Throttle | Truncate  # the faults that can have a `Selection`
+Aimable = Pause | Crash | LoseResponse  # with `after`, they wait for a request of an application
 MembershipCommand = Add | Remove | Replace
 IncidentCommand = DropResponse | HoldResponse | ArmFailpoint | TypeInEditor  # only in an incident run
 TimeCommand = Freeze | Thaw | RunTo | SetPace | StepPace  # control the lab clock
@@ -37,6 +38,7 @@ Command = (
     | Restart
     | Resume
     | Wipe
+    | LoseResponse
     | Heal
     | Undo
     | TimeCommand
@@ -75,6 +77,7 @@ FaultChange = Fault | Repair
 __all__ = [
     "Action",
     "Add",
+    "Aimable",
     "ArmFailpoint",
     "Blackhole",
     "Command",
@@ -97,6 +100,7 @@ __all__ = [
     "Latency",
     "LinkCommand",
     "Links",
+    "LoseResponse",
     "MembershipCommand",
     "Messages",
     "Partition",

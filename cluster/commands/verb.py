@@ -95,6 +95,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
         message_effect: What a network fault does to single messages. The debugger blames a late message on "delay" and
             "reorder", and `--ordered` rejects "copy" and "reorder".
         ends_with_time: Whether the last argument can be a time, so that the command's duration needs the word `for`.
+        can_be_aimed: Whether the command accepts `after REQUEST` in a lab of servers.
     """
 
     verb: str
@@ -116,6 +117,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     default_in: tuple[LabKind, ...] = ()
     message_effect: Literal["drop", "delay", "copy", "reorder", "alter"] | None = None
     ends_with_time: bool = False
+    can_be_aimed: bool = False
 
     def is_simulated_in(self, lab: LabKind) -> bool:
         return lab in (self.labs if self.simulated_in is None else self.simulated_in)

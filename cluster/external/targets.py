@@ -132,7 +132,9 @@ class Servers(TargetKind):
             return f"'{command.verb}' needs the lin-kv workload, not {workload}" if workload else NO_WORKLOAD
         if isinstance(command, model.Put) and command.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             return f"keys that start with {SINGLE_WRITER_KEY_PREFIX} are reserved for the write durability check"
-        if not isinstance(command, model.Fault):
+        if isinstance(command, model.Aimable) and command.after and not self.is_application:
+            return "'after' needs an application: add a driver or a [check.NAME] to the server file"
+        if not isinstance(command, model.Fault | model.LoseResponse):
             return ""
         if command.verb in _HIDDEN_BY_TCP:
             return (
@@ -145,7 +147,7 @@ class Servers(TargetKind):
                 return f"the action {command.name} has no `undo`, so it takes no duration"
         if (
             len(self.servers) == 1
-            and not isinstance(command, MachineFault)
+            and not isinstance(command, MachineFault | model.LoseResponse)
             and not any(map(is_client_or_port, targets))
         ):
             name = self.servers[0].name

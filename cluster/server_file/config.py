@@ -60,7 +60,7 @@ _RESERVED_SERVER_NAME: Final = re.compile(
 _RESERVED_PORT_NAMES: Final = ("name", "index", "data", "run_id", "each", "proxy")
 # The keys that also apply to an attached server.
 _ATTACHED_KEYS: Final = ("address", "proxy_port", "password", "ready", "role", "members", "client", "target", "extends")
-_TOP_LEVEL_SETTINGS: Final = ("network", "workload", "ready_timeout", "allow_other_users")
+_TOP_LEVEL_SETTINGS: Final = ("network", "workload", "ready_timeout", "allow_other_users", "request_values")
 _PROBE_COMMAND_KEYS: Final = ("env", "path", "install")
 _PARAM_FORMATS: Final[dict[type, tuple[str, str]]] = {
     bool: ("true|false", "true or false"),
@@ -151,6 +151,7 @@ def parse_server_file(
         names_workload="workload" in document,
         ready_timeout_us=_parse_timeout(path, "ready_timeout", root.ready_timeout),
         allow_other_users=root.allow_other_users,
+        keeps_request_values=root.request_values,
         has_private_networks=_parse_choice(network, ("proxies", "private"), path, "network") == "private",
     )
     check_workload(file, file.workload)

@@ -308,6 +308,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
         allow_other_users: Whether the proxies also relay the processes of this machine's other users.
         has_private_networks: Whether each server that faultline starts has a network of its own.
         fallback_reason: Why the private networks and volumes that the file asks for were turned off, or "".
+        keeps_request_values: Whether the requests of an application are stored with their values, or only as shapes.
     """
 
     path: str
@@ -322,6 +323,7 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     fallback_reason: str = ""
     explore: ExploreOptions = ExploreOptions()
     checks: tuple[Check, ...] = ()
+    keeps_request_values: bool = True
 
     @property
     def is_application(self) -> bool:

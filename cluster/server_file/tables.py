@@ -109,6 +109,7 @@ class FileTable(msgspec.Struct, frozen=True):
     param: dict[str, str | int | float | bool] = {}
     explore: ExploreTable = ExploreTable()
     allow_other_users: bool = False
+    request_values: bool = True
     network: str = "proxies"
     ready_timeout: str = ""
     workload: str = "lin-kv"

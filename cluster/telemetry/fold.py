@@ -475,6 +475,7 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     traffic.StderrLogged: _on_traffic_event,
     traffic.StdinWritten: _keep_state,
     traffic.CrashObserved: _keep_state,
+    traffic.RequestsLogged: _keep_state,
     traffic.InterceptionChanged: _on_traffic_event,
     traffic.RunChecked: _on_traffic_event,
     reported_state.StateReported: _on_state_reported,

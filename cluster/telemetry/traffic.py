@@ -49,6 +49,7 @@ LINKS_MAX: Final = 2_500
 TYPES_MAX: Final = 64
 INTERVENTIONS_MAX: Final = 200
 LOST_CHANGES_MAX: Final = 64
+REQUESTS_PER_EVENT_MAX: Final = 500
 
 
 class Alteration(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -231,6 +232,41 @@ class MessagesLogged(msgspec.Struct, frozen=True, array_like=True, tag="messages
     skipped: int = 0
 
 
+# Why a caller got no response: a fault discarded it, or the connection ended first.
+RequestLoss = Literal["", "response", "connection"]
+
+
+class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A decoded request of an application. A later record with the same `id` replaces it.
+
+    Attributes:
+        connection: The same for the requests of one connection, such as those of a transaction.
+        source, target: Nodes, or `ALL_CLIENTS`.
+        text, shape, result: See `cluster.net.decoding`. A lost response can have a result too.
+        ended_us: When the response reached the caller's machine or was lost, or 0.
+    """
+
+    id: int
+    connection: int
+    source: str
+    target: str
+    text: str
+    shape: str
+    sent_us: Micros
+    ended_us: Micros = 0
+    result: str = ""
+    is_error: bool = False
+    loss: RequestLoss = ""
+
+
+class RequestsLogged(msgspec.Struct, frozen=True, array_like=True, tag="requests"):
+    """New requests and their outcomes. `skipped` counts the records that a rate or size limit has left out."""
+
+    at_us: Micros
+    records: tuple[RequestRecord, ...]
+    skipped: int = 0
+
+
 class StderrLogged(msgspec.Struct, frozen=True, array_like=True, tag="stderr"):
     """New stderr lines. `skipped` counts the lines above the rate limit, which are only in the log files."""
 
@@ -271,13 +307,14 @@ class LostChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class CrashObserved(msgspec.Struct, frozen=True, array_like=True, tag="own-crash"):
-    """What the simulator knows about a crash, power loss or pause that strikes `node` at `at_us`.
+    """Where a crash, power loss, pause or lost response strikes `node`. `at_us` is that of its `FaultBegan`.
 
     One fault can have two events.
 
     Attributes:
         point: Where the process stopped, such as "between writing `log` and syncing it", or "".
         lost: The newest `LOST_CHANGES_MAX` changes that were discarded, oldest first.
+        request: The ID of the request at which the fault was aimed, or 0.
     """
 
     at_us: Micros
@@ -285,6 +322,7 @@ class CrashObserved(msgspec.Struct, frozen=True, array_like=True, tag="own-crash
     point: str = ""
     lost: tuple[LostChange, ...] = ()
     lost_count: int = 0
+    request: int = 0
 
 
 class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
@@ -394,6 +432,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
 TrafficEvent = (
     TrafficCounted
     | MessagesLogged
+    | RequestsLogged
     | StderrLogged
     | StdinWritten
     | CrashObserved

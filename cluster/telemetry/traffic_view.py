@@ -28,6 +28,7 @@ from cluster.telemetry.traffic import (
     MessagesLogged,
     MessagesManipulated,
     PhaseChanged,
+    RequestsLogged,
     RunChecked,
     StderrLine,
     StderrLogged,
@@ -98,7 +99,7 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
             return replace(traffic, states={**traffic.states, event.node: state})
         case StateViolated():
             return replace(traffic, state_violations=(*traffic.state_violations, event)[:_STATE_VIOLATIONS_MAX])
-        case StdinWritten() | CrashObserved():
+        case StdinWritten() | CrashObserved() | RequestsLogged():
             return traffic
 
 

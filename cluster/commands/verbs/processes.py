@@ -1,6 +1,7 @@
-"""Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart`, `wipe` and `action`.
+"""Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart`, `wipe`, `action`, `lose-response`.
 
 `for_us` is the duration of a pause or crash. 0 selects the default duration, which `cluster.commands.model` defines.
+`after` aims a fault at a request: it is a pattern (see `cluster.external.proxy.requests`), or "".
 """
 
 from __future__ import annotations
@@ -21,18 +22,23 @@ from cluster.commands.verb import (
     FaultDisplay,
     Verb,
 )
-from cluster.commands.words import invalid_word
+from cluster.commands.words import incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
+
+
+def _format_aim(after: str) -> str:
+    return f' after "{after}"' if after else ""
 
 
 class Pause(NodeCommand, frozen=True, kw_only=True):
     """Pauses the nodes' processes with SIGSTOP."""
 
     for_us: Micros = 0
+    after: str = ""
 
     def canonical(self) -> str:
-        return f"pause {self.targets_text}{duration_suffix(self.for_us)}"
+        return f"pause {self.targets_text}{duration_suffix(self.for_us)}{_format_aim(self.after)}"
 
     def stopped_nodes(self) -> tuple[NodeId, ...]:
         return self.targets
@@ -42,9 +48,10 @@ class Crash(NodeCommand, frozen=True, kw_only=True):
     """Kills the nodes' processes with SIGKILL. They restart when the fault ends."""
 
     for_us: Micros = 0
+    after: str = ""
 
     def canonical(self) -> str:
-        return f"crash {self.targets_text}{duration_suffix(self.for_us)}"
+        return f"crash {self.targets_text}{duration_suffix(self.for_us)}{_format_aim(self.after)}"
 
     def stopped_nodes(self) -> tuple[NodeId, ...]:
         return self.targets
@@ -62,6 +69,15 @@ class Power(Crash, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         return f"power {self.targets_text}{duration_suffix(self.for_us)}"
+
+
+class LoseResponse(NodeCommand, frozen=True, kw_only=True):
+    """Lets a request of one target take effect, and resets its connection in place of the response."""
+
+    after: str
+
+    def canonical(self) -> str:
+        return f"lose-response {self.targets_text}{_format_aim(self.after)}"
 
 
 class Resume(NodeCommand, frozen=True):
@@ -118,11 +134,18 @@ def _parse_action(line: Line) -> Action:
 
 
 def _parse_pause(line: Line) -> Pause:
-    return line.end_with(Pause(targets=take_targets(line), for_us=line.for_us))
+    return line.end_with(Pause(targets=take_targets(line), for_us=line.for_us, after=line.after))
 
 
 def _parse_crash(line: Line) -> Crash:
-    return line.end_with(Crash(targets=take_targets(line), for_us=line.for_us))
+    return line.end_with(Crash(targets=take_targets(line), for_us=line.for_us, after=line.after))
+
+
+def _parse_lose_response(line: Line) -> LoseResponse:
+    command = line.end_with(LoseResponse(take_targets(line), after=line.after))
+    if not command.after:
+        raise incomplete_command(line.text, "the request, as in 'lose-response api after COMMIT'")
+    return command
 
 
 def _parse_stop(line: Line) -> Stop:
@@ -161,6 +184,7 @@ VERBS = (
         verb="pause",
         aliases=("sigstop",),
         read=_parse_pause,
+        can_be_aimed=True,
         usage="pause T [2s]",
         group="process",
         lasts=True,
@@ -177,6 +201,7 @@ VERBS = (
         verb="crash",
         aliases=("kill", "sigkill"),
         read=_parse_crash,
+        can_be_aimed=True,
         usage="crash T",
         group="process",
         lasts=True,
@@ -227,6 +252,17 @@ VERBS = (
         example="wipe n3",
         labs=EVERY_LAB,
         simulated_in=BUILT_IN_AND_SERVERS,
+    ),
+    Verb(
+        verb="lose-response",
+        read=_parse_lose_response,
+        can_be_aimed=True,
+        usage="lose-response T after REQUEST",
+        group="process",
+        words=(ANY_TARGET,),
+        help="Reset the connection in place of that request's response. 'pause' and 'crash' take 'after' too.",
+        example="lose-response any after COMMIT",
+        labs=(LabKind.SERVERS,),
     ),
     Verb(
         verb="action",

@@ -9,7 +9,7 @@ Create one `connection.ConnectionDecoder` for each connection, and feed it both 
 Each `model.Request` has up to three `model.RequestEvent`s, in this order:
 
     sent        The client has sent the whole request.
-    responding  The response has begun. The client learns nothing about the outcome from earlier data.
+    responding  The response has begun, and HTTP has its status. Earlier data says nothing about the outcome.
     answered    The response has ended, and the event has its result.
 
 Terms:

@@ -59,7 +59,7 @@ class HttpDecoder:
             if not self._pending:
                 self._report_request(b"")  # a server can reject a request without waiting for its body
             request, method = self._pending.popleft()
-            self._reporter.begin_response(request)
+            self._reporter.begin_response(request, str(status), is_error=status >= 400)
             headers = yield from _read_headers(stream)
             is_tunnel = status == 101 or (method == b"CONNECT" and status < 300)
             has_body = not (is_tunnel or method == b"HEAD" or status in (204, 304))

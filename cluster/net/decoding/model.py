@@ -46,10 +46,10 @@ class Reporter:
         self.events.append(RequestEvent("sent", request))
         return request
 
-    def begin_response(self, request: Request) -> None:
+    def begin_response(self, request: Request, status: str = "", is_error: bool = False) -> None:
         if request.number > self._responding_number:
             self._responding_number = request.number
-            self.events.append(RequestEvent("responding", request))
+            self.events.append(RequestEvent("responding", request, status, is_error))
 
     def end_response(self, request: Request, result: str, status: str, is_error: bool) -> None:
         """Report a result. `status` is its form without values."""

@@ -19,6 +19,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 
 from cluster.commands import display_command, model
+from cluster.commands.command import NodeCommand
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
@@ -179,10 +180,15 @@ class FaultLifecycle(ABC):
 
     def report_wipe(self, wipe: model.Wipe, issuer: str, requested_text: str) -> str:
         """Report erased disks as a fault that ends at once, and return the response to the command."""
+        self.report_instant(wipe, issuer, requested_text, "the data on disk is lost")
+        return f"wiped {', '.join(wipe.targets)}"
+
+    def report_instant(self, command: NodeCommand, issuer: str, requested_text: str, damage: str = "") -> FaultBegan:
+        """Report a fault that needs no entry in the table."""
         now_us = self.now_us()
         fault_id = self.table.allocate_id()
-        self._emit(
-            FaultBegan(now_us, fault_id, wipe.verb, wipe.canonical(), requested_text, wipe.targets, 0, issuer),
-            FaultEnded(now_us, fault_id, "done", "the data on disk is lost"),
+        began = FaultBegan(
+            now_us, fault_id, command.verb, command.canonical(), requested_text, command.targets, 0, issuer
         )
-        return f"wiped {', '.join(wipe.targets)}"
+        self._emit(began, FaultEnded(now_us, fault_id, "done", damage))
+        return began

@@ -1,0 +1,165 @@
+"""Records the requests of an application, and finds those at which a fault is aimed, in real and in virtual time.
+
+An *aimed* fault, such as `crash api after "COMMIT"`, waits until one of its targets sends a request that matches its
+pattern. It then strikes that target alone, once, before the target can read the response.
+
+A pattern matches if it occurs in the shapes (see `cluster.net.decoding`) of one write. Case, spacing and quotes do not
+matter, a number matches any number, and `…` stands for any text.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from cluster.commands.normalization import normalize_characters
+from cluster.core.types import Micros
+from cluster.net.decoding.connection import ConnectionDecoder
+from cluster.telemetry.traffic import REQUESTS_PER_EVENT_MAX, RequestLoss, RequestRecord, RequestsLogged
+
+_SHAPE_CHARS_MAX: Final = 60  # for each request in a story's line
+_COMMITS: Final = ("COMMIT", "END")  # alone, they do not say which transaction they end
+_SHAPES_LISTED_MAX: Final = 4
+_IGNORED: Final = re.compile(r"""[\s"']+""")
+_NUMBER: Final = re.compile(r"\$?\b\d+\b")
+
+
+class Write(NamedTuple):
+    """The requests that a program sent at once. `request` is the ID of the last one, whose outcome is at stake."""
+
+    shapes: tuple[str, ...]
+    request: int
+
+    @property
+    def label(self) -> str:
+        """A short pattern that matches this write."""
+        shapes = list(map(_shorten, self.shapes))
+        label = "; ".join(shapes if len(shapes) <= 3 else [*shapes[:2], "…", shapes[-1]])
+        return label.partition(" #")[0]  # the rest would be a comment in a script
+
+    def matches(self, pattern: str) -> bool:
+        text = _simplify("; ".join(self.shapes))
+        for part in _simplify(pattern).replace("...", "…").replace(";…;", "…").split("…"):
+            if (index := text.find(part)) < 0:
+                return False
+            text = text[index + len(part) :]
+        return True
+
+    def describe_point(self) -> str:
+        return f"between sending `{self.label}` and reading the response"
+
+
+@lru_cache(maxsize=1_024)
+def _simplify(text: str) -> str:
+    return _IGNORED.sub("", _NUMBER.sub("?", normalize_characters(text).casefold()))
+
+
+def _shorten(shape: str) -> str:
+    return shape if len(shape) <= _SHAPE_CHARS_MAX else f"{shape[:_SHAPE_CHARS_MAX].rsplit(' ', 1)[0]} …"
+
+
+def describe_miss(pattern: str, labels: Iterable[str]) -> str:
+    """Explain why an aimed fault never began. `labels` are those of its targets' writes."""
+    known = [f"`{label}`" for label in dict.fromkeys(labels)]
+    if not known:
+        return "its target sent no request that faultline can decode (PostgreSQL, Redis or HTTP/1, without TLS)"
+    listed = ", ".join(known[:_SHAPES_LISTED_MAX]) + (", …" if known[_SHAPES_LISTED_MAX:] else "")
+    return f"no later request matched `{pattern}`; its target sent {listed}"
+
+
+class RequestLog:
+    """Collects the records of all connections, if `is_recording`. `keeps_values` and `passwords` are the decoder's."""
+
+    def __init__(self, *, is_recording: bool, keeps_values: bool, passwords: Sequence[str]) -> None:
+        self._is_recording = is_recording
+        self._keeps_values = keeps_values and is_recording
+        self._passwords = passwords
+        self._connection_ids = itertools.count(1)
+        self.request_ids = itertools.count(1)
+        self._changed: dict[int, RequestRecord] = {}
+
+    def open(self, source: str, target: str) -> RequestReader:
+        decoder = ConnectionDecoder(self._keeps_values, self._passwords)
+        return RequestReader(self, decoder, next(self._connection_ids), source, target)
+
+    def add(self, record: RequestRecord) -> None:
+        if self._is_recording:
+            self._changed[record.id] = record
+
+    def take(self, now_us: Micros) -> list[RequestsLogged]:
+        records, self._changed = tuple(self._changed.values()), {}
+        starts = range(0, len(records), REQUESTS_PER_EVENT_MAX)
+        return [RequestsLogged(now_us, records[start : start + REQUESTS_PER_EVENT_MAX]) for start in starts]
+
+
+class RequestReader:
+    """Follows one connection at its calling end. It leaves out routine requests, such as `PING`."""
+
+    def __init__(self, log: RequestLog, decoder: ConnectionDecoder, connection: int, source: str, target: str) -> None:
+        self._log = log
+        self._decoder = decoder
+        self._connection = connection
+        self._source = source
+        self._target = target
+        self._pending: dict[int, RequestRecord] = {}  # by their numbers on the connection
+        self._previous_shape = ""
+        self._last_number = self._doomed_number = -1
+
+    def read_sent(self, data: bytes, now_us: Micros) -> Write | None:
+        """Return the requests that `data` completes, if any."""
+        events = self._decoder.feed_client(data)
+        requests = [event.request for event in events if event.kind == "sent" and not event.request.is_routine]
+        if not requests:
+            return None
+        for request in requests:
+            record = self._pending[request.number] = RequestRecord(
+                next(self._log.request_ids),
+                self._connection,
+                self._source,
+                self._target,
+                request.text,
+                request.shape,
+                now_us,
+            )
+            self._log.add(record)
+        self._last_number = requests[-1].number
+        shapes = list(dict.fromkeys(request.shape for request in requests))
+        if shapes[-1].startswith("EXEC"):  # its shape lists the commands of its transaction
+            shapes = shapes[-1:]
+        elif shapes[0].upper().rstrip(";") in _COMMITS and self._previous_shape:
+            shapes.insert(0, self._previous_shape)
+        self._previous_shape = shapes[-1]
+        return Write(tuple(shapes), record.id)
+
+    def lose_response(self) -> None:
+        """Doom the response to the last write."""
+        self._doomed_number = self._last_number
+
+    def read_received(self, data: bytes, now_us: Micros) -> bool:
+        """Return False if `data` begins a doomed response. The caller must then discard it, and reset both ends."""
+        events = self._decoder.feed_server(data)
+        is_lost = any(event.request.number == self._doomed_number for event in events)
+        for event in events:
+            if event.kind == "answered" or (is_lost and event.kind == "responding"):
+                self._end(event.request.number, now_us, event.result, event.is_error, "response" if is_lost else "")
+            if event.kind == "answered":
+                self._pending.pop(event.request.number, None)
+        if is_lost:
+            self._pending.pop(self._doomed_number, None)
+            self.close(now_us)
+        return not is_lost
+
+    def close(self, now_us: Micros) -> None:
+        """Record that the unanswered requests get no response, unless the connection has become opaque."""
+        for number in () if self._decoder.is_opaque else self._pending:
+            self._end(number, now_us, "", False, "connection")
+        self._pending.clear()
+
+    def _end(self, number: int, now_us: Micros, result: str, is_error: bool, loss: RequestLoss) -> None:
+        if record := self._pending.get(number):
+            self._log.add(replace(record, ended_us=now_us, result=result, is_error=is_error, loss=loss))
