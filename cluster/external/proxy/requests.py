@@ -108,6 +108,7 @@ class RequestReader:
         self._target = target
         self._pending: dict[int, RequestRecord] = {}  # by their numbers on the connection
         self._previous_shape = ""
+        self._loss: RequestLoss = ""
         self._last_number = self._doomed_number = -1
 
     def read_sent(self, data: bytes, now_us: Micros) -> Write | None:
@@ -143,23 +144,24 @@ class RequestReader:
     def read_received(self, data: bytes, now_us: Micros) -> bool:
         """Return False if `data` begins a doomed response. The caller must then discard it, and reset both ends."""
         events = self._decoder.feed_server(data)
-        is_lost = any(event.request.number == self._doomed_number for event in events)
+        is_doomed = any(event.request.number == self._doomed_number for event in events)
+        if is_doomed:
+            self.close(now_us)
+            self._loss, self._doomed_number = "response", -1
         for event in events:
-            if event.kind == "answered" or (is_lost and event.kind == "responding"):
-                self._end(event.request.number, now_us, event.result, event.is_error, "response" if is_lost else "")
+            if event.kind == "answered" or (self._loss and event.kind == "responding"):
+                self._end(event.request.number, now_us, event.result, event.is_error)
             if event.kind == "answered":
                 self._pending.pop(event.request.number, None)
-        if is_lost:
-            self._pending.pop(self._doomed_number, None)
-            self.close(now_us)
-        return not is_lost
+        return not is_doomed
 
     def close(self, now_us: Micros) -> None:
-        """Record that the unanswered requests get no response, unless the connection has become opaque."""
-        for number in () if self._decoder.is_opaque else self._pending:
-            self._end(number, now_us, "", False, "connection")
-        self._pending.clear()
+        """Record that the caller reads no more. A response that still arrives shows what its request has done."""
+        if not self._loss:
+            self._loss = "connection"
+            for number in () if self._decoder.is_opaque else self._pending:
+                self._end(number, now_us, "", is_error=False)
 
-    def _end(self, number: int, now_us: Micros, result: str, is_error: bool, loss: RequestLoss) -> None:
+    def _end(self, number: int, now_us: Micros, result: str, is_error: bool) -> None:
         if record := self._pending.get(number):
-            self._log.add(replace(record, ended_us=now_us, result=result, is_error=is_error, loss=loss))
+            self._log.add(replace(record, ended_us=now_us, result=result, is_error=is_error, loss=self._loss))

@@ -84,8 +84,6 @@ class FileChange(msgspec.Struct, frozen=True):
 class CrashPoint(msgspec.Struct, frozen=True, kw_only=True):
     """Holds back a random crash or power loss until a server is between two file operations.
 
-    With `is_request`, it holds back a crash or a pause until the server has sent a request of the shape `after`.
-
     Attributes:
         at_us, for_us: The time and the duration in the fault's line, which identify it.
         after, before: The operations, such as "write wal/*.log". `after` is "" at the start of the process.
@@ -100,13 +98,10 @@ class CrashPoint(msgspec.Struct, frozen=True, kw_only=True):
     before: str
     skips: int = 0
     tears: bool = False
-    is_request: bool = False
 
     def holds(self, line: ScriptLine) -> bool:
         command = line.command
-        if isinstance(command, model.Crash) or (self.is_request and isinstance(command, model.Pause)):
-            return line.at_us == self.at_us and command.for_us == self.for_us
-        return False
+        return isinstance(command, model.Crash) and line.at_us == self.at_us and command.for_us == self.for_us
 
 
 class Pin(msgspec.Struct, frozen=True, array_like=True):

@@ -22,6 +22,7 @@ from cluster.telemetry.user_node_report import list_warnings
 from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import escape_xml
 from tui.browser.run_page.charts import draw_latencies, draw_witness
+from tui.browser.run_page.picture import draw_story
 from tui.browser.run_page.timeline import Span, Timeline
 
 # These limits keep a page under 5 MB.
@@ -103,6 +104,7 @@ class Page:
         yield "</table>"
         yield from (f"<p>{self._escape(remark)}</p>" for remark in story.remark.splitlines())
         yield "</section>"
+        yield draw_story(story, self.run.view, self._escape)
 
     def _list_summary(self, story: FailureStory | None) -> list[Row]:
         run, view = self.run, self.run.view

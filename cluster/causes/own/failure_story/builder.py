@@ -16,6 +16,7 @@ from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.processes import select_dead_thread
 from cluster.causes.own.failure_story.proofs import DURABILITY, describe_violation
 from cluster.causes.own.failure_story.records import StoryRecords
+from cluster.causes.own.failure_story.requests import RequestStory
 from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fault, Focus, Rating
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_duration_us
@@ -35,6 +36,7 @@ _NOUNS = {
     "power": ("power loss", "power losses"),
     "stop": ("shutdown",),
     "disk": ("disk fault",),
+    "lose-response": ("lost response",),
     **{verb: (verb,) for verb in ("pause", "wipe", "action", EXIT)},
     **dict.fromkeys(PARTITION_VERBS, ("partition",)),
     **dict.fromkeys(("skew", "drift"), ("clock fault",)),
@@ -59,13 +61,25 @@ def build_failure_story(
     context = Context(records, records.opened)
     story = describe_violation(records, context.view, records.violations[check])
     proof = sorted(story.lines, key=attrgetter("at_us"))
-    focus = Focus(proof, story.since_us, len(context.view.nodes))
+    is_application_check = check in records.opened.checks
+    evidence = records.violations[check].evidence if is_application_check else ""
+    requests = RequestStory(
+        records.requests.values(), evidence, {each.node: each.name for each in context.view.servers}
+    )
+    # The requests with the check's ID narrow its proof from the whole run to their nodes and times.
+    named = requests.describe_named()
+    clues = [*named, *(replace(line, is_final=True) for line in proof)] if named else proof
+    focus = Focus(clues, story.since_us, len(context.view.nodes))
     proof = [line for line in proof if line.is_wrong or line in proof[-_PROOF_LINES_MAX:]]
     causes = list(map(read_cause, diagnosis.causes))
     ranked = focus.rank(context.faults)
     faults = _select_faults(context, focus, ranked, diagnosis)
+    if not diagnosis.runs and any(map(requests.is_interrupted_by, faults)):  # the others are only counted
+        faults = list(filter(requests.is_interrupted_by, faults))
     roles = _list_roles(context, focus, proof)
     lines = [line for fault in faults for line in _describe_fault(fault, focus, proof)]
+    request_lines, request_remark = requests.describe_all(faults)
+    lines += request_lines
     lines += [*_select_roles(roles, faults, focus, proof), *select_dead_thread(records, proof), *proof]
     lines = sorted(_add_causes(lines, causes, records.crashes), key=_order_line)
     omitted = {
@@ -73,7 +87,7 @@ def build_failure_story(
         "other witness row": sum(line not in lines for line in story.lines),
     }
     has_fault = any(fault.verb != EXIT for fault in ranked)
-    remarks = [*story.remark.splitlines(), *dict.fromkeys(line.remark for line in lines)]
+    remarks = [*story.remark.splitlines(), *dict.fromkeys(line.remark for line in lines), request_remark]
     remarks.append("" if has_fault else "No injected fault precedes this.")
     remarks.append(_describe_omissions(focus, [fault for fault in ranked if fault not in faults], omitted))
     if (diagnosis.runs or diagnosis.untested) and not causes:
@@ -81,21 +95,27 @@ def build_failure_story(
     elif not diagnosis.runs and not diagnosis.runs_max:
         remarks.append("The causes are not yet established: no rerun has tested these events.")
 
-    def display(text: str) -> str:
-        return mask_controls(name_servers(context.view, " ".join(text.splitlines())))
+    def display(text: str, *, is_users: bool = False) -> str:
+        text = " ".join(text.splitlines())
+        return mask_controls(text if is_users else name_servers(context.view, text))  # "n1" can be an order's ID
 
     times = _format_times([lab_duration_us(context.view, records.opened.at_us, line.at_us) for line in lines])
-    shown = [replace(line, time=time, text=display(line.text)) for line, time in zip(lines, times, strict=True)]
+    shown = [
+        replace(line, time=time, text=display(line.text, is_users=line.kind == "request"))
+        for line, time in zip(lines, times, strict=True)
+    ]
     match shown:
         # The final reads wait until one leader remains, so these two are one moment.
         case [*_, StoryLine(kind="role") as role, last] if check == DURABILITY and role.time == last.time:
             shown[-2:] = [replace(last, nodes=last.nodes + role.nodes, text=f"{role.text}, and {last.text}")]
-    return FailureStory(check, display(story.headline), tuple(shown), "\n".join(map(display, filter(None, remarks))))
+    remark = "\n".join(display(each, is_users=each == request_remark) for each in remarks if each)
+    return FailureStory(check, display(story.headline, is_users=is_application_check), tuple(shown), remark)
 
 
 def _order_line(line: StoryLine) -> tuple[Micros, bool, int, int]:
     """Within one instant, a server can be killed, lose data, restart and be killed again, by the next fault."""
-    return line.at_us, not line.fault, line.fault, {"disk": 1, "repair": 2}.get(line.kind, 0)
+    is_after = not line.fault and line.kind != "request"  # a request precedes the fault that is aimed at it
+    return line.at_us, is_after, line.fault, {"disk": 1, "repair": 2}.get(line.kind, 0)
 
 
 def _select_faults(context: Context, focus: Focus, ranked: Sequence[Fault], diagnosis: Diagnosis) -> list[Fault]:

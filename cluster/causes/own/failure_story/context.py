@@ -43,6 +43,7 @@ class Context:
         self.roles = Roles()
         self._ends = {each.id: each for each in records.context if isinstance(each, events.FaultEnded)}
         self._crashes = defaultdict[tuple[Micros, NodeId], list[traffic.CrashObserved]](list)
+        self._requests = records.requests
         self._stopped_by: dict[NodeId, Fault] = {}
         self._recovered_from: dict[NodeId, Fault] = {}
         for crash in records.crashes:
@@ -113,6 +114,8 @@ class Context:
         verb, *arguments = command.split(" ")  # a power loss has the kind "crash"
         if nodes and verb in PREDICATES:
             text = f"{self._name_subjects(nodes)} {format_predicate(verb, len(nodes))}"
+        elif verb == "lose-response":
+            text = f"the response is lost: the connection of {nodes[0]} is reset"
         else:
             text = describe_action(self.view, Entry(ActionKind.FAULT, began.at_us, command))
             text = f"{text} runs" if verb == "action" else f"fault: {text}"
@@ -122,13 +125,15 @@ class Context:
             text += f" for {format_duration(duration_us)}"
         if end and end.reason == "failed":
             text += ", and fails"
-        stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause") else ()
+        stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-response") else ()
         crashes = [crash for node in stopped for crash in self._crashes[began.at_us, node]]
         for crash in crashes:
-            if crash.point:
+            if crash.request in self._requests:  # the previous line shows it
+                text += "" if verb == "lose-response" else " before it reads the response"
+            elif crash.point:
                 text += f" {crash.point}" if len(nodes) == 1 else f", {crash.node} {crash.point}"
         damaging = {name for each in self.view.servers if each.node in began.targets for name in each.damaging_actions}
-        line = StoryLine(began.at_us, "fault", nodes or began.targets, text, fault=began.id)
+        line = StoryLine(began.at_us, "fault", nodes or began.targets, text, fault=began.id, verb=verb)
         self.faults.append(
             Fault(
                 line,

@@ -8,7 +8,7 @@ import msgspec
 
 from cluster.core.types import Micros, NodeId
 
-LineKind = Literal["fault", "repair", "role", "operation", "state", "exit", "disk", "cause", "check"]
+LineKind = Literal["fault", "repair", "role", "operation", "request", "state", "exit", "disk", "cause", "check"]
 
 
 class StoryLine(msgspec.Struct, frozen=True):
@@ -22,6 +22,7 @@ class StoryLine(msgspec.Struct, frozen=True):
         is_wrong: Whether the event shows the violation.
         requested_us, is_final: When an operation was sent, and whether it is a final read.
         remark: What the story adds below its lines if it shows this one.
+        verb, request: For a picture, a fault's verb, and the text of a request without its two `nodes`.
     """
 
     at_us: Micros
@@ -36,6 +37,8 @@ class StoryLine(msgspec.Struct, frozen=True):
     requested_us: Micros = 0
     is_final: bool = False
     remark: str = ""
+    verb: str = ""
+    request: str = ""
 
 
 class FailureStory(msgspec.Struct, frozen=True):

@@ -40,6 +40,7 @@ class StoryRecords:
         self.opened: events.LabOpened | None = None
         self.context = deque[events.Event](maxlen=_RECORDS_MAX)
         self.crashes = deque[traffic.CrashObserved](maxlen=_RECORDS_MAX)
+        self.requests: dict[int, traffic.RequestRecord] = {}
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
         self.state_violations: dict[str, StateViolated] = {}
         self.result = traffic.RunChecked(0)
@@ -60,8 +61,15 @@ class StoryRecords:
             case traffic.CrashObserved():
                 self._has_crash_events = True
                 self.crashes.append(item)
+            case traffic.RequestsLogged():
+                self._add_requests(item.records)
             case traffic.StderrLogged():
                 self._add_stderr(item.lines)
+            case _:
+                self._add_change(item)
+
+    def _add_change(self, item: events.Event | HistoryLine) -> None:
+        match item:
             # Most reports only change the log, and would displace the faults of a long run.
             case StateReported() if self._epochs.get(item.node) != item.epoch or {"role", "term"} & item.fields.keys():
                 self._epochs[item.node] = item.epoch
@@ -78,6 +86,11 @@ class StoryRecords:
                 self.result = legacy.read_witness(item)
             case _ if isinstance(item, _CONTEXT_EVENTS):
                 self.context.append(item)
+
+    def _add_requests(self, records: Iterable[traffic.RequestRecord]) -> None:
+        self.requests.update((record.id, record) for record in records)
+        if len(self.requests) > _RECORDS_MAX:
+            self.requests = dict(list(self.requests.items())[_RECORDS_MAX // 2 :])
 
     def _add_stderr(self, lines: Sequence[traffic.StderrLine]) -> None:
         for line in lines:

@@ -49,7 +49,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor
-from cluster.telemetry.traffic import BODY_CHARS_MAX, STDERR_CHARS_MAX, MessagesLogged, StderrLogged
+from cluster.telemetry.traffic import BODY_CHARS_MAX, STDERR_CHARS_MAX, MessagesLogged, RequestsLogged, StderrLogged
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import decode_text
 
@@ -327,6 +327,8 @@ def _omit(item: Event | HistoryLine) -> Event | None:
             return StderrLogged(item.at_us, (), len(item.lines))
         case MessagesLogged():
             return MessagesLogged(item.at_us, (), item.skipped + len(item.records))
+        case RequestsLogged():
+            return RequestsLogged(item.at_us, (), item.skipped + len(item.records))
     return None if isinstance(item, HistoryLine) else item
 
 

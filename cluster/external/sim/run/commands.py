@@ -58,6 +58,13 @@ class _WaitingCrash(NamedTuple):
     deadline_us: Micros
 
 
+class AimedFault(NamedTuple):
+    """A fault that waits for a request. The targets of `command` are resolved."""
+
+    command: model.Aimable
+    execution: Execution
+
+
 class _SimulatedFaults(FaultLifecycle):
     _announces_narrowed_first = True
 
@@ -100,6 +107,7 @@ class CommandRunner(Generic[_StrikerT]):
 
     Attributes:
         injected: The faults that began, with their targets resolved to nodes.
+        aimed: The faults that wait for a request. The run of servers must `strike` or `give_up` each.
         actions: Set by a run of servers. Message nodes have no command that needs it.
     """
 
@@ -134,6 +142,7 @@ class CommandRunner(Generic[_StrikerT]):
         self._began_us: Micros = 0
         self._expectations: dict[ExpectationCheck, Execution] = {}
         self._waiting_crashes: list[_WaitingCrash] = []
+        self.aimed: list[AimedFault] = []
         self.results = ScriptResults(self._script)
         self.injected: list[ScriptLine] = []
         self._injected_indexes: dict[int, int] = {}  # by fault ID
@@ -220,10 +229,7 @@ class CommandRunner(Generic[_StrikerT]):
                 self._engine.execute(RunCommand(execution.line_index, command.resolved(roster).canonical()))
                 return None
             case model.Heal() | model.Undo() | model.Restart() | model.Resume():
-                if isinstance(command, model.Heal):
-                    command = replace(command, ids=self._resolve_ids(command.ids, execution))
-                response = self.faults.repair(command, roster, self._name_issuer(execution), self._cancel_repeated)
-                return CommandResult(CommandOutcome.DONE, response)
+                return self._repair(command, roster, execution)
             case model.Wipe():
                 wipe = command.resolved(roster)
                 preconditions.check_wipe(wipe, (*roster.running, *roster.paused))
@@ -234,7 +240,26 @@ class CommandRunner(Generic[_StrikerT]):
                 self._inject(command.resolved(roster), roster, execution)
                 self.actions.begin(self.faults.table.active()[-1], partial(self._record_result, execution))
                 return None
-        assert isinstance(command, model.Fault), "`parse_commands` rejects all other commands"
+        assert isinstance(command, model.Fault | model.LoseResponse), "`parse_commands` rejects all other commands"
+        return self._begin_fault(command, roster, execution)
+
+    def _repair(self, command: model.Repair, roster: Roster, execution: Execution) -> CommandResult:
+        if command == model.Heal() and not execution.is_random:
+            for aimed in [each for each in self.aimed if not each.execution.is_random]:
+                self.give_up(aimed, "a 'heal' came before its request")
+        if isinstance(command, model.Heal):
+            command = replace(command, ids=self._resolve_ids(command.ids, execution))
+        response = self.faults.repair(command, roster, self._name_issuer(execution), self._cancel_repeated)
+        return CommandResult(CommandOutcome.DONE, response)
+
+    def _begin_fault(
+        self, command: model.Fault | model.LoseResponse, roster: Roster, execution: Execution
+    ) -> CommandResult | None:
+        """Return None if the fault waits for a request or a crash point."""
+        if isinstance(command, model.LoseResponse) or (isinstance(command, model.Aimable) and command.after):
+            if not any(each.execution.line == execution.line for each in self.aimed):  # an `every` waits only once
+                self.aimed.append(AimedFault(command.resolved(roster), execution))
+            return None
         # A server's strike after a write must not wait. `PointStriker` has the crashes that do.
         has_crash_points = self._setup.simulates_disk and kind_of(self._setup.options.servers).has_crash_points
         if execution.is_random and isinstance(command, model.Crash) and has_crash_points:
@@ -312,6 +337,36 @@ class CommandRunner(Generic[_StrikerT]):
             self.faults.end(faults, "expired")
             index = self._injected_indexes[fault_id]
             self.injected[index] = shorten_fault(self.injected[index], self._clock.lab_us - self._began_us)
+
+    # ---- aimed faults -----------------------------------------------------------------------------------------------
+
+    def aim_strike(self, line: ScriptLine) -> AimedFault:
+        """Let a random fault wait for its request."""
+        self._execute(Execution(line.at_us, 0, line, is_random=True))
+        return self.aimed[-1]
+
+    def strike(self, aimed: AimedFault, node: NodeId) -> bool:
+        """Begin a fault on the target that has sent its request. Return whether it has begun."""
+        self.aimed.remove(aimed)
+        execution = aimed.execution
+        command = replace(aimed.command, targets=(node,))
+        plain = replace(command, after="")
+        try:
+            if isinstance(plain, model.LoseResponse):
+                began = self.faults.report_instant(plain, self._name_issuer(execution), execution.command.canonical())
+                self.injected.append(ScriptLine(0, execution.at_us, command))
+                result = CommandResult(CommandOutcome.DONE, f"#{began.id} {began.text}")
+            else:
+                result = self._inject(plain, build_roster(self._events.view, 0), execution)
+                self.injected[-1] = replace(self.injected[-1], command=command)
+        except UsageError as error:  # too many faults are active
+            result = classify_error(error)
+        self._record_result(execution, result)
+        return result.outcome is CommandOutcome.DONE
+
+    def give_up(self, aimed: AimedFault, reason: str) -> None:
+        self.aimed.remove(aimed)
+        self._record_result(aimed.execution, CommandResult(CommandOutcome.CANCELLED, reason))
 
     # ---- expectations -----------------------------------------------------------------------------------------------
 

@@ -70,7 +70,12 @@ def tidy_faults(setup: ProgramSetup, *, rounds: bool) -> ProgramSetup:
     lines = []
     fixed_us = [each.at_us for each in setup.operations] + [setup.duration_us]
     for line in list_faults(setup):
-        if not isinstance(line.command, model.Fault) or any(point.holds(line) for point in setup.crash_points):
+        is_aimed = isinstance(line.command, model.Aimable) and line.command.after  # its time is only the earliest
+        if (
+            not isinstance(line.command, model.Fault)
+            or is_aimed
+            or any(each.holds(line) for each in setup.crash_points)
+        ):
             lines.append(line)
             continue
         for_us = line.command.for_us

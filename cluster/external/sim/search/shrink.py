@@ -32,6 +32,7 @@ from msgspec.structs import replace
 from cluster.causes.own.diagnosis import HANG
 from cluster.check.states.quorums import CommitQuorum
 from cluster.check.violation import UNKNOWN
+from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.lab.checkers import NO_CRASHES, RECOVERY
@@ -41,6 +42,7 @@ from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search import edits
 from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
+from cluster.external.sim.servers.requests import PAUSE_LENGTHS_US
 from cluster.external.sim.setup import PlannedOperation, ProgramSetup
 from cluster.telemetry.script.expectation import CHECK_NAME
 
@@ -53,6 +55,7 @@ _EXTRA_TURNS_MAX = 2_000
 _PAST_POINT_US: Micros = 100 * MS
 _WAIT_US: Micros = 2 * SECOND  # for a violation after the workload: a request's timeout, or a usual election
 _LEAD_US: Micros = 300 * MS  # before the first fault, for a few writes
+_AFTERMATH_US: Micros = 2 * SECOND  # an aimed fault can wait a second for its request, and a retry follows it
 _FEW_FAULTS = 4  # most bugs need no more
 
 _Item = TypeVar("_Item")
@@ -95,10 +98,14 @@ def shrink(
         search.repeat(_simplify_conditions, _remove_faults, _remove_points)
     else:
         # The guesses are first: each takes a few runs, and makes the exhaustive steps much cheaper.
-        _end_sooner(search)
+        if kind[0] in launcher.kind.checks:
+            _end_after_guilty_fault(search)
+        else:
+            _end_sooner(search)
         if not launcher.kind.has_messages:  # message nodes hold their first election during the workload
             _keep_nearest_faults(search)
         search.repeat(_simplify_conditions, _keep_cited, _remove_faults, _remove_points, _remove_operations, _shorten)
+        _shorten_aimed_pause(search)
     search.finish()
     return search
 
@@ -277,6 +284,33 @@ def _end_sooner(search: Shrinker) -> None:
     search.try_first(edits.end_at(setup, end_us) for end_us in ends_us if end_us < setup.duration_us - SECOND)
 
 
+def _end_after_guilty_fault(search: Shrinker) -> None:
+    """Bisect for the fewest first faults that fail. An application's check runs last, so its time says nothing."""
+    setup = search.setup
+    faults = edits.list_faults(setup)
+    passing, failing = 0, len(faults)
+    while failing - passing > 1 and not search.is_budget_spent():
+        count = (passing + failing) // 2
+        end_us = max(edits.find_end_us(setup, line) for line in faults[:count]) + _AFTERMATH_US
+        if search.try_first([edits.end_at(edits.with_faults(setup, faults[:count]), end_us)]) is None:
+            passing = count
+        else:
+            failing = count
+
+
+def _shorten_aimed_pause(search: Shrinker) -> None:
+    """Try the shorter lengths of a sole aimed pause, which then hints at the lease or the timeout that it outlasts."""
+    setup = search.setup
+    match edits.list_faults(setup):
+        case [ScriptLine(command=model.Pause(after=after) as pause) as line] if after:
+            lines = [replace(line, command=replace(pause, for_us=each)) for each in PAUSE_LENGTHS_US]
+            search.try_first(
+                edits.end_at(edits.with_faults(setup, [each]), edits.find_end_us(setup, each) + _AFTERMATH_US)
+                for each in lines
+                if edits.find_end_us(setup, each) < edits.find_end_us(setup, line)
+            )
+
+
 def _shorten(search: Shrinker) -> None:
     """Remove the idle time after the last input, and before the first. The nodes may need some, as for an election."""
     setup = search.setup
@@ -339,8 +373,7 @@ def _remove_faults(search: Shrinker) -> None:
 
 def _remove_points(search: Shrinker) -> None:
     """Try a plain crash in place of each one at a crash point: some time before the point, or else after it."""
-    # A point at a request stays, because it names what the fault interrupted.
-    for point in (each for each in search.setup.crash_points if not each.is_request):
+    for point in search.setup.crash_points:
         setup = search.setup
         guesses = [replace(setup, crash_points=tuple(each for each in setup.crash_points if each != point))]
         later = (line for line in search.best.injected if line.at_us >= point.at_us)

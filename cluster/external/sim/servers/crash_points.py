@@ -11,8 +11,6 @@ state" and "write state". The fault therefore still finds its point after shrink
 A write can tear only if it crosses a block or a sector, which a small one rarely does. Power losses therefore also aim
 at those writes, and then always tear them.
 
-In an application, a point can also lie between a request and its response. `requests` chooses among those.
-
 Invariants:
 - The outcome's setup gives the same run.
 - Setup steps, `init` commands and a server's first start after them are never struck.
@@ -23,7 +21,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Container
+from collections.abc import Container
 from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Final, NamedTuple
@@ -39,7 +37,6 @@ from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
 from cluster.external.sim.servers.fleet import ServerFleet
-from cluster.external.sim.servers.requests import RequestAimer
 from cluster.external.sim.servers.strikes import ServerStriker
 from cluster.external.sim.setup import CrashPoint, ProgramSetup, parse_lines
 from cluster.external.targets import kind_of
@@ -122,7 +119,6 @@ class PointStriker:
         commands: CommandRunner[ServerStriker],
         clock: Clock,
         report_crash: CrashReporter,
-        report_request: Callable[[NodeId, str], None],
         acting: Container[NodeId],
     ) -> None:
         self._setup = setup
@@ -130,7 +126,6 @@ class PointStriker:
         self._commands = commands
         self._clock = clock
         self._report_crash = report_crash
-        self._report_request = report_request
         self._rng = SeededRng(setup.seed, "points")
         self._tear_rng = SeededRng(setup.seed, "tears")
         self._torn: set[str] = set()  # the kinds of write
@@ -155,13 +150,8 @@ class PointStriker:
         self._began_us: Micros | None = None
         self.fault_points: dict[int, str] = {}
         self.file_crash_count = 0
-        points = [crash.point for crash in self._planned]
-        for node in self._victims if self._aim else [point.node for point in points if not point.is_request]:
+        for node in self._victims if self._aim else [crash.point.node for crash in self._planned]:
             fleet.machines[node].stops_between = partial(self._visit, node)
-        self._requests = RequestAimer(setup)
-        aims_at_requests = self._requests.kinds and kind_of(setup.options.servers).is_application
-        for node in self._victims if aims_at_requests else [point.node for point in points if point.is_request]:
-            fleet.request_listeners[node] = partial(self._visit_request, node)
 
     def begin(self) -> None:
         self._began_us = self._clock.lab_us
@@ -181,8 +171,7 @@ class PointStriker:
         for crash in self._waiting:
             point = crash.point
             if point.at_us <= self._now_us:
-                missed = f"request `{point.after}`" if point.is_request else f"crash point, before '{point.before}',"
-                crash.detail = f"after the workload: its {missed} never came"
+                crash.detail = f"after the workload: its crash point, before '{point.before}', never came"
                 self._fleet.notes.setdefault(MISSED_POINT_NOTE, f"{point.node} stopped {crash.detail}")
                 self._inject(crash)
         self._began_us = None
@@ -206,12 +195,9 @@ class PointStriker:
 
     def _inject(self, crash: _Crash) -> None:
         self._fleet.machines[crash.point.node].add_detail(f"stopped {crash.detail}")
-        if crash.point.is_request:
-            self._report_request(crash.point.node, crash.detail)
-        else:
-            self._report_crash(crash.point.node, crash.detail, ())
+        self._report_crash(crash.point.node, crash.detail, ())
         fault_id = self._commands.inject_strike(replace(crash.line, at_us=self._now_us))
-        self.file_crash_count += fault_id not in self.fault_points and not crash.point.is_request
+        self.file_crash_count += fault_id not in self.fault_points
         self.fault_points[fault_id] = crash.detail
 
     def _visit(self, node: NodeId, previous: FileOperation | None, operation: FileOperation) -> bool:
@@ -237,35 +223,6 @@ class PointStriker:
             self._struck.detail = phase + describe_point(previous, operation)
         return self._struck is not None
 
-    def _visit_request(self, node: NodeId, shape: str) -> None:
-        """Perhaps stop a server at the end of the turn in which it has sent a request."""
-        if self._began_us is None or self._struck is not None or not self._fleet.is_ready(node):
-            return
-        place = (node, shape, "")
-        visits = self._visits[place]
-        self._requests.record(shape)
-        if len(self._commands.faults.table.active()) < ACTIVE_FAULTS_MAX:
-            self._struck = self._take_waiting(place) or self._choose_request(place, visits)
-        visits.record_time(self._now_us)
-        if self._struck is not None:
-            self._struck.detail = f"between sending `{shape}` and reading the response"
-
-    def _choose_request(self, place: _Place, visits: _Visits) -> _Crash | None:
-        node, shape, _ = place
-        now_us = self._now_us
-        is_possible = self._requests.kinds and visits.last_us < now_us and self._may_strike(node)
-        if not is_possible or not (fault := self._requests.choose_fault(shape, now_us)):
-            return None
-        kind, for_us = fault
-        at_us = now_us - min((now_us - visits.last_us) // 2, _LEAD_MAX_US)
-        point = CrashPoint(at_us=at_us, for_us=for_us, node=node, after=shape, before="", is_request=True)
-        [line] = parse_lines(self._setup, [f"at {at_us / SECOND:.6f} {kind} {node} for {for_us // MS}ms"])
-        self._commands.striker.rest_after(now_us + for_us)
-        if for_us > self._setup.duration_us:  # a long pause extends the run, which would otherwise cut it short
-            self._commands.striker.pacer.await_rejoin(now_us + for_us)
-        self._chosen.append(_Crash(line, point))
-        return self._chosen[-1]
-
     def _take_waiting(self, place: _Place) -> _Crash | None:
         for crash in self._waiting:
             point = crash.point
@@ -282,7 +239,7 @@ class PointStriker:
         is_possible = self._aim and "power" in self._kinds and self._fleet.machines[node].can_tear
         if not is_possible or after in self._torn or not self._tear_rng.chance(_TEAR_CHANCE):
             return None
-        if not self._may_strike(node):
+        if not self.may_strike(node):
             return None
         self._torn.add(after)
         return self._plan_crash(place, self._tearable_visits[place], tears=True)
@@ -328,7 +285,7 @@ class PointStriker:
         node, overlaps = place[0], bool(self._setup.point_kinds)
         category, chance = self._classify(place, visits, aim)
         slot = (self._round, category)  # one of each category in a round, so that none crowds out the others
-        if slot in self._used_slots or not self._rng.chance(chance) or not self._may_strike(node):
+        if slot in self._used_slots or not self._rng.chance(chance) or not self.may_strike(node):
             return False
         self._used_slots.add(slot)
         self._fuses[node] = self._rng.between(0, self._rng.choice(_FUSES_MAX)) if overlaps else 0
@@ -360,7 +317,7 @@ class PointStriker:
             return "common", aim.common * weight
         return "recovery", aim.recovery * weight / len(self._startup_places[node])
 
-    def _may_strike(self, node: NodeId) -> bool:
+    def may_strike(self, node: NodeId) -> bool:
         if self._setup.point_kinds:
             return self._commands.striker.allows_other_strike
         verbs = {display_command(fault.command.verb) for fault in self._commands.faults.table.active()}

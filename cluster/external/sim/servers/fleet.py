@@ -23,8 +23,8 @@ from cluster.external.sim.runtimes.base import USE_OWN
 from cluster.external.sim.runtimes.turns import NodeExited, Turn
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.programs import NANOS_PER_US, MachineClock, Program
-from cluster.external.sim.servers.requests import RequestReader
 from cluster.external.sim.servers.sandbox import build_environment
+from cluster.external.sim.servers.tcp import Endpoint
 from cluster.external.sim.setup import ProgramSetup, list_verbs
 from cluster.faults.fault_table import FaultTable
 from cluster.faults.plan import NodeFault
@@ -105,7 +105,7 @@ class ServerFleet:
         self.notes: dict[str, str] = {}
         self.is_starting = True
         self.extra_args: dict[NodeId, Sequence[str]] = {}  # from actions
-        self.request_listeners: dict[NodeId, Callable[[str], None]] = {}  # each receives its server's shapes
+        self.on_connect: Callable[[Endpoint], None] = lambda _: None  # for each connection that a server opens
         self.excuse_exit: Callable[[NodeId, int, Sequence[str]], str] = lambda *_: ""
 
     @property
@@ -242,8 +242,7 @@ class ServerFleet:
             settings=member.conditions,
         )
         self._programs.stagger(member.program)
-        if listener := self.request_listeners.get(node):
-            member.program.host.create_reader = partial(RequestReader, member.server.masked, listener)
+        member.program.host.on_connect = self.on_connect
         member.program.on_turn = partial(self._follow_turn, member)
         member.log_tail = member.program.log_tail
         member.awaits_restart = member.has_finished = False

@@ -20,7 +20,6 @@ from cluster.core.types import MS, SECOND
 from cluster.external.proxy.links import Link
 from cluster.external.sim.servers.addresses import Address
 from cluster.external.sim.servers.network import Binding, Network
-from cluster.external.sim.servers.requests import RequestReader
 from cluster.external.sim.servers.tcp import BacklogFull, Endpoint, Timeouts
 from cluster.external.sim.servers.wires import OBSERVER
 
@@ -34,7 +33,7 @@ class Host:
         inbox: The lines for the program's next turn.
         on_stdout: Receives what an adapter writes.
         on_signal: Receives the process ID and the number of each signal that an action sends to its server.
-        create_reader: If set, it is called for each connection that the program opens.
+        on_connect: Receives each connection that the program opens.
         process_files: The latest files that the program has sent of its /proc, by process ID and name.
     """
 
@@ -46,8 +45,7 @@ class Host:
         self._full_listeners: set[int] = set()
         self._accepted_ids = itertools.count(2, 2)
         self._datagram_bytes = 0
-        self._readers: dict[int, RequestReader] = {}
-        self.create_reader: Callable[[], RequestReader] | None = None
+        self.on_connect: Callable[[Endpoint], None] = lambda _: None
         self.inbox: list[bytes] = []
         self.on_stdout: Callable[[bytes], None] = lambda _: None
         self.on_signal: Callable[[int, int], None] = lambda *_: None
@@ -62,8 +60,6 @@ class Host:
         line = b"!>%b %d" % (kind, socket)
         for number in numbers:
             line += b" %d" % number
-        if data and socket in self._readers:
-            self._readers[socket].read_received(data)
         if data is not None:
             line += b" " + b2a_base64(data, newline=False)
         if kind == b"datagram":
@@ -85,10 +81,7 @@ class Host:
         for packet in packets:
             kind, number, *words = packet.split(b" ")
             if kind == b"data":
-                socket, data = int(number), a2b_base64(words[1])
-                self._endpoints[socket].write(data)
-                if socket in self._readers:
-                    self._readers[socket].read_sent(data)
+                self._endpoints[int(number)].write(a2b_base64(words[1]))
             elif kind == b"timeouts":  # several for each connection, and `_control` is slower
                 idle_s, interval_s, count, user_ms = map(int, words)
                 timeouts = Timeouts(idle_s * SECOND, interval_s * SECOND, count, user_ms * MS)
@@ -113,8 +106,7 @@ class Host:
                 self._network.bind(self._bindings[socket])
             case b"connect", (local, remote):
                 self._endpoints[socket] = self._network.connect(self._machine, local, remote, receiver)
-                if self.create_reader is not None:
-                    self._readers[socket] = self.create_reader()
+                self.on_connect(self._endpoints[socket])
             case b"window", (size_bytes,):
                 self._endpoints[socket].widen_window(size_bytes)
             case b"full", ():
@@ -127,7 +119,6 @@ class Host:
                 self._close(socket, is_abrupt=kind == b"abort")
 
     def _close(self, socket: int, *, is_abrupt: bool) -> None:
-        self._readers.pop(socket, None)
         if socket in self._bindings:
             self._full_listeners.discard(socket)
             self._network.unbind(self._bindings.pop(socket))
@@ -135,9 +126,6 @@ class Host:
             self._endpoints.pop(socket).abort()
         else:
             self._endpoints.pop(socket).close()
-
-    def stop_reading(self) -> None:
-        self._readers.clear()
 
     def close(self) -> None:
         """Close all sockets, as the kernel does when a program ends. Those with unread input are reset."""

@@ -75,6 +75,7 @@ class Program:
     due_us: Micros | None = 0
     process: NodeProcess | None = None  # from its first turn, so that two programs never run at once
     is_paused: bool = False
+    has_exited: bool = False
     held_packets: list[bytes] | None = None  # see `stagger`
 
 
@@ -234,7 +235,7 @@ class Programs:
                 program.process.expects_hang = self.expects_hang
                 turn = program.process.start(self._clock.lab_us)
         except NodeExited as exited:
-            program.host.stop_reading()  # no fault can follow its last request
+            program.has_exited = True
             self._handle_output(program, exited.turn)
             self.kill(program)
             program.on_exit(exited)

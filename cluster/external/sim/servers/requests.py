@@ -1,94 +1,202 @@
-"""Names the requests of a simulated application, and chooses those after which a program is paused or killed.
+"""Follows the requests of a simulated application, and strikes between a request and its response.
 
-A fault at a random time rarely falls between a request and its response, where a lock is held or a commit is not yet
-known. Every shape of request (see `cluster.net.decoding`) gets its turn, so polling cannot crowd out a rare `COMMIT`.
+A fault at a random time rarely falls there, where a lock is held or a commit is not yet known. Every shape of request
+(see `cluster.net.decoding`) gets its turn, so polling cannot crowd out a rare `COMMIT`.
 
-Only shapes are decoded, so no value of a request is stored.
+Invariant: each random strike becomes a line such as `at 1.2 crash n2 for 80ms after "COMMIT"` in the outcome's setup,
+which gives the same run. The line still finds its request after shrinking has moved that a little.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections import defaultdict
+from collections.abc import Callable
+from functools import partial
 from typing import Final
 
-from cluster.core.types import MS, SECOND, Micros
-from cluster.external.sim.setup import ProgramSetup
-from cluster.net.decoding.connection import ConnectionDecoder
-from cluster.sim.rng import SeededRng
+from msgspec.structs import replace
 
-_SHAPE_CHARS_MAX: Final = 60  # for each request in a story's line
+from cluster.commands import model
+from cluster.commands.script import ScriptLine
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.protocol.outbox import Clock
+from cluster.external.proxy.requests import RequestLog, RequestReader, Write, describe_miss
+from cluster.external.sim.run.commands import AimedFault, CommandRunner
+from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
+from cluster.external.sim.servers.fleet import ServerFleet
+from cluster.external.sim.servers.strikes import ServerStriker
+from cluster.external.sim.servers.tcp import Endpoint
+from cluster.external.sim.setup import ProgramSetup, parse_lines
+from cluster.external.targets import kind_of
+from cluster.sim.rng import SeededRng
+from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.script.schedule import executed_command
+from cluster.telemetry.traffic import CrashObserved
+
+# The verb that each kind of random fault contributes. A partition that begins during a request loses its response too.
+_VERBS: Final = {"pause": "pause", "crash": "crash", "partition": "lose-response"}
 _SHAPES_MAX: Final = 1_000  # a plain word in a key or a path makes a new shape
-_COMMITS: Final = ("COMMIT", "END")  # alone, they do not say which transaction they end
 _LEARNING_US: Final[Micros] = SECOND  # meanwhile the usual shapes become known
 _PATIENCE_US: Final[Micros] = SECOND  # for the chosen shape, which may never come again
+_LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a request can come in a shrunk run
 _CRASH_MS: Final = (100, 600)
 _PAUSES_MS: Final = (1_500, 3_000, 6_000)  # longer than the usual request timeouts, and than short leases
 # Just over the usual leases of 30 s, 1 and 2 minutes. Such a pause makes a run several times as costly, so each run
 # has at most one, after the quick faults, and the longer ones are rare.
 _LONG_PAUSES_MS: Final = (0, 35_000, 35_000, 35_000, 35_000, 35_000, 70_000, 130_000)
+PAUSE_LENGTHS_US: Final = tuple(sorted({each * MS for each in (*_PAUSES_MS, *_LONG_PAUSES_MS) if each}))
 _LONG_PAUSE_AFTER_US: Final[Micros] = 12 * SECOND
 _REST_MS: Final = (100, 600)  # mostly shorter than the rest of the other strikes, which last far longer
 
 
-class RequestReader:
-    """Follows one connection at its calling end, and passes `on_request` the shape of each write with a request."""
-
-    def __init__(self, passwords: Sequence[str], on_request: Callable[[str], None]) -> None:
-        self._decoder = ConnectionDecoder(keeps_values=False, passwords=passwords)
-        self._on_request = on_request
-        self._previous = ""
-
-    def read_sent(self, data: bytes) -> None:
-        requests = (event.request for event in self._decoder.feed_client(data) if event.kind == "sent")
-        shapes = list(dict.fromkeys(_shorten(request.shape) for request in requests if not request.is_routine))
-        if not shapes:
-            return
-        if shapes[-1].startswith("EXEC"):  # its shape lists the commands of its transaction
-            shapes = shapes[-1:]
-        elif shapes[0].upper().rstrip(";") in _COMMITS and self._previous:
-            shapes.insert(0, self._previous)
-        self._previous = shapes[-1]
-        self._on_request("; ".join(shapes if len(shapes) <= 3 else [*shapes[:2], "…", shapes[-1]]))
-
-    def read_received(self, data: bytes) -> None:
-        self._decoder.feed_server(data)
-
-
-def _shorten(shape: str) -> str:
-    return shape if len(shape) <= _SHAPE_CHARS_MAX else f"{shape[:_SHAPE_CHARS_MAX].rsplit(' ', 1)[0]} …"
-
-
-class RequestAimer:
+class _Aimer:
     """Chooses the random faults of one run. Times are on the setup's scale."""
 
     def __init__(self, setup: ProgramSetup) -> None:
         self._rng = SeededRng(setup.seed, "requests")
-        self.kinds = [kind for kind in setup.point_kinds or setup.strike_kinds if kind in ("pause", "crash")]
+        self.verbs = [_VERBS[kind] for kind in setup.point_kinds or setup.strike_kinds if kind in _VERBS]
         self._horizon_us = setup.duration_max_us or setup.duration_us
-        self._long_pause_us = self._rng.choice(_LONG_PAUSES_MS) * MS if "pause" in self.kinds else 0
-        self._turns: dict[str, int] = {}  # how often each shape was chosen
-        self._shape = ""
+        self._long_pause_us = self._rng.choice(_LONG_PAUSES_MS) * MS
+        self._turns: dict[str, int] = {}  # how often each label was chosen
+        self._label = ""
         self._choose_at_us: Micros = _LEARNING_US
 
-    def record(self, shape: str) -> None:
+    def record(self, label: str) -> None:
         if len(self._turns) < _SHAPES_MAX:
-            self._turns.setdefault(shape, 0)
+            self._turns.setdefault(label, 0)
 
-    def choose_fault(self, shape: str, now_us: Micros) -> tuple[str, Micros] | None:
-        """Return the kind and the length of the fault that follows this request, if any."""
+    def choose_fault(self, label: str, verbs: list[str], now_us: Micros) -> tuple[str, Micros] | None:
+        """Return the verb and the length of the fault that follows this request, if any."""
         if now_us >= self._choose_at_us:
             fewest = min(self._turns.values())
-            self._shape = self._rng.choice([each for each, turns in self._turns.items() if turns == fewest])
-            self._turns[self._shape] += 1
+            self._label = self._rng.choice([each for each, turns in self._turns.items() if turns == fewest])
+            self._turns[self._label] += 1
             self._choose_at_us = now_us + _PATIENCE_US
-        if shape != self._shape:
+        if label != self._label:
             return None
-        if self._long_pause_us and _LONG_PAUSE_AFTER_US <= now_us < self._horizon_us - self._long_pause_us:
-            kind, length_us, self._long_pause_us = "pause", self._long_pause_us, 0
-        elif (kind := self._rng.choice(self.kinds)) == "pause":
+        has_room = _LONG_PAUSE_AFTER_US <= now_us < self._horizon_us - self._long_pause_us
+        if self._long_pause_us and has_room and "pause" in verbs:
+            verb, length_us, self._long_pause_us = "pause", self._long_pause_us, 0
+        elif (verb := self._rng.choice(verbs)) == "pause":
             length_us = self._rng.choice(_PAUSES_MS) * MS
         else:
-            length_us = self._rng.between(*_CRASH_MS) * MS
-        self._shape = ""
+            length_us = self._rng.between(*_CRASH_MS) * MS if verb == "crash" else 0
+        self._label = ""
         self._choose_at_us = now_us + length_us + self._rng.between(*_REST_MS) * MS
-        return kind, length_us
+        return verb, length_us
+
+
+class RequestStriker:
+    """Create it before the servers start. Call `begin` and `stop` around the workload, and `end_turn` after a turn.
+
+    Args:
+        may_strike: Returns whether a random fault may now strike a server.
+        report: Receives the point of each fault. Without it, no request is recorded.
+    """
+
+    def __init__(
+        self,
+        setup: ProgramSetup,
+        fleet: ServerFleet,
+        commands: CommandRunner[ServerStriker],
+        clock: Clock,
+        may_strike: Callable[[NodeId], bool],
+        report: Callable[[CrashObserved], None] | None,
+    ) -> None:
+        file = setup.options.servers
+        assert file is not None
+        self._setup = setup
+        self._fleet = fleet
+        self._commands = commands
+        self._clock = clock
+        self._may_strike = may_strike
+        self._report = report
+        self._kind = kind_of(file)
+        self._aimer = _Aimer(setup)
+        self._began_us: Micros | None = None
+        self._struck: tuple[AimedFault, NodeId, Write] | None = None
+        self._chosen: list[ScriptLine] = []
+        self._sent_us = defaultdict[NodeId, dict[Write, Micros]](dict)  # when each node last sent these shapes
+        self.log = RequestLog(
+            is_recording=report is not None, keeps_values=file.keeps_request_values, passwords=self._kind.list_secrets()
+        )
+        if file.is_application:
+            fleet.on_connect = self._follow
+
+    def begin(self) -> None:
+        self._began_us = self._clock.lab_us
+
+    def end_turn(self) -> None:
+        """Begin the fault of a program that has sent its request in this turn."""
+        if self._struck is None:
+            return
+        (aimed, node, write), self._struck = self._struck, None
+        if self._commands.strike(aimed, node) and self._report is not None:
+            self._report(CrashObserved(self._clock.lab_us, node, write.describe_point(), request=write.request))
+
+    def stop(self) -> str:
+        """Give up the faults that still wait. Return why that makes the run vacuous, or ""."""
+        self._began_us = None
+        for aimed in list(self._commands.aimed):
+            labels = (write.label for node in aimed.command.targets for write in self._sent_us[node])
+            miss = describe_miss(aimed.command.after, labels)
+            if aimed.execution.is_random:
+                self._fleet.notes.setdefault(MISSED_POINT_NOTE, f"'{aimed.command.verb}' never struck: {miss}")
+            self._commands.give_up(aimed, miss)
+        for result in self._commands.results.snapshot():
+            command = executed_command(result.line.command)
+            if isinstance(command, model.Aimable) and result.overall.outcome is CommandOutcome.CANCELLED:
+                return f"line {result.line.number} of the script never struck: {result.overall.detail}"
+        return ""
+
+    def resolve_setup(self, setup: ProgramSetup) -> ProgramSetup:
+        """Return `setup` with the strikes so far."""
+        if not self._chosen:
+            return setup
+        lines = sorted([*parse_lines(setup, setup.faults), *self._chosen], key=lambda line: line.at_us)
+        return replace(setup, faults=tuple(line.text for line in lines))
+
+    def _follow(self, endpoint: Endpoint) -> None:
+        if endpoint.destination != endpoint.machine and endpoint.destination in self._setup.nodes:
+            endpoint.reader = self.log.open(endpoint.machine, endpoint.destination)
+            endpoint.on_request = partial(self._visit, endpoint.machine, endpoint.reader)
+
+    def _visit(self, node: NodeId, reader: RequestReader, write: Write) -> None:
+        program = self._fleet.find_program(node)
+        is_stopping = program is None or program.has_exited or self._fleet.machines[node].is_struck
+        if self._began_us is None or self._struck is not None or is_stopping:
+            return
+        now_us = self._clock.lab_us - self._began_us
+        waiting = (each for each in self._commands.aimed if node in each.command.targets)
+        aimed = next((each for each in waiting if write.matches(each.command.after)), None)
+        if aimed := aimed or self._choose(node, write, now_us):
+            self._struck = aimed, node, write
+            if aimed.command.verb == "lose-response":
+                reader.lose_response()
+        sent_us, shapes = self._sent_us[node], write._replace(request=0)
+        sent_us.pop(shapes, None)
+        sent_us[shapes] = now_us
+        if len(sent_us) > _SHAPES_MAX:
+            del sent_us[next(iter(sent_us))]
+
+    def _choose(self, node: NodeId, write: Write, now_us: Micros) -> AimedFault | None:
+        verbs = [verb for verb in self._aimer.verbs if verb == "lose-response" or node not in self._kind.drivers]
+        if not verbs or not self._fleet.is_ready(node):
+            return None
+        label = write.label
+        self._aimer.record(label)
+        if not self._may_strike(node) or not (fault := self._aimer.choose_fault(label, verbs, now_us)):
+            return None
+        verb, for_us = fault
+        # The line must begin to wait after the previous request that it would match.
+        previous_us = max((at_us for each, at_us in self._sent_us[node].items() if each.matches(label)), default=0)
+        if previous_us == now_us:
+            return None
+        at_us = now_us - min((now_us - previous_us) // 2, _LEAD_MAX_US)
+        duration = f" for {for_us // MS}ms" if for_us else ""
+        [line] = parse_lines(self._setup, [f'at {at_us / SECOND:.6f} {verb} {node}{duration} after "{label}"'])
+        self._commands.striker.rest_after(now_us + for_us)
+        if for_us > self._setup.duration_us:  # a long pause extends the run, which would otherwise cut it short
+            self._commands.striker.pacer.await_rejoin(now_us + for_us)
+        self._chosen.append(line)
+        return self._commands.aim_strike(line)

@@ -30,6 +30,7 @@ from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
 from cluster.external.sim.servers.recovery import WAIT_MAX_US, RecoveryProbe, choose_wait_us, find_lasting_fault
+from cluster.external.sim.servers.requests import RequestStriker
 from cluster.external.sim.servers.sandbox import Sandbox
 from cluster.external.sim.servers.stated_roles import StatedRoles
 from cluster.external.sim.servers.strikes import ServerStriker
@@ -92,13 +93,10 @@ class ServerRun(Run):
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
                 )
                 self._points = PointStriker(
-                    setup,
-                    self._nodes,
-                    self._commands,
-                    self.clock,
-                    self._report_crash,
-                    self._report_request,
-                    self._reach.acting,
+                    setup, self._nodes, self._commands, self.clock, self._report_crash, self._reach.acting
+                )
+                self._requests = RequestStriker(
+                    setup, self._nodes, self._commands, self.clock, self._points.may_strike, self._listener
                 )
                 self._commands.striker.find_leader = self._find_leader
                 self._roles = StatedRoles(engine.states.tracker)
@@ -130,7 +128,7 @@ class ServerRun(Run):
         if outcome.verdict is Verdict.VACUOUS and engine.common_error:
             notes["common error"] = engine.common_error
         pacer = self._commands.striker.pacer
-        resolved = self._points.resolve_setup(outcome.setup)
+        resolved = self._points.resolve_setup(self._requests.resolve_setup(outcome.setup))
         outcome = replace(
             outcome,
             setup=replace(resolved, operations=outcome.started) if setup.duration_max_us else resolved,
@@ -184,6 +182,7 @@ class ServerRun(Run):
         striker = self._commands.striker
         striker.pacer.startup_us = self.clock.lab_us
         self._points.begin()
+        self._requests.begin()
         self._nodes.start_drivers()
         super()._run_workload()
         while not self._is_history_violated() and striker.extend_run(self._elapsed_us):
@@ -191,10 +190,8 @@ class ServerRun(Run):
             self._run_until(self._is_history_violated, self._began_us + self._ended_us)
             self._ended_us = self._elapsed_us
         self._points.stop()
-
-    def _report_request(self, node: NodeId, point: str) -> None:
-        if self._listener is not None:
-            self._listener(traffic.CrashObserved(self.clock.lab_us, node, point))
+        if reason := self._requests.stop():
+            self._checkers.idle_faults.failed_action = reason
 
     def _admit_operation(self, at_us: Micros) -> bool:
         return self._commands.striker.pacer.admit_operation(at_us)
@@ -319,6 +316,8 @@ class ServerRun(Run):
             self._led_us = self.clock.lab_us
         if self._listener is not None and (log := self._engine.network.wires.log):
             self._listener(log.take(self.clock.lab_us))
+            for event in self._requests.log.take(self.clock.lab_us):
+                self._listener(event)
         if self._engine.cluster.roles.has_changed:
             self._events.emit(self._engine.count_traffic())
 
@@ -384,6 +383,7 @@ class ServerRun(Run):
                 states.tracker.record_message(node, "", "", self.clock.lab_us, is_response=False)
             states.end_step(node, had_input=turn.had_input, is_settled=turn.is_settled)
         self._points.end_turn()
+        self._requests.end_turn()
         elapsed_s = self.clock.lab_us / SECOND
         if self._turns > _TURNS_MAX * len(self._setup.nodes) * (1 + elapsed_s):
             raise RunStopped(f"the servers woke up {self._turns:,} times in {elapsed_s:.1f} s", "busy-timer")

@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.external.proxy.links import Link
+from cluster.external.proxy.requests import RequestReader, Write
 from cluster.external.sim.servers.wires import SEGMENT_BYTES, Wires
 from cluster.external.sim.setup import HOP_US
 from cluster.faults.plan import LinkFault
@@ -66,6 +67,7 @@ class Endpoint:
     Attributes:
         receiver: The socket, or None once it is closed or has failed.
         timeouts: The owner sets them.
+        reader, on_request: Set at the calling end of an application's connection, before its first write.
     """
 
     def __init__(self, wires: Wires, links: tuple[Link, Link], receiver: Receiver) -> None:
@@ -73,6 +75,9 @@ class Endpoint:
         self._clock = wires.loop.clock
         self._link, self._return_link = self._shared_links = links
         self.machine = self._link.counters.source
+        self.destination = self._link.counters.target
+        self.reader: RequestReader | None = None
+        self.on_request: Callable[[Write], None] = lambda _: None
         self.receiver: Receiver | None = receiver
         self.timeouts = Timeouts()
         self._peer: Endpoint | None = None
@@ -117,6 +122,8 @@ class Endpoint:
                 self.apply_faults()
         if self.receiver is None:
             return
+        if self.reader and (write := self.reader.read_sent(data, self._clock.lab_us)):
+            self.on_request(write)
         self._link.count_read(len(data))
         self._link.counters.responses += self._has_request
         self._has_request = False
@@ -147,7 +154,7 @@ class Endpoint:
             self._segments.clear()
         else:
             self.end()
-        self.receiver = None
+        self._detach()
 
     def abort(self) -> None:
         """Close the socket with a reset, which is never retransmitted."""
@@ -163,10 +170,15 @@ class Endpoint:
 
     def _vanish(self) -> None:
         """Forget the connection without telling the peer. What is already on the wire still arrives."""
-        self.receiver = None
+        self._detach()
         if self._peer is None or self._wires.is_blocked(self._link):
             self._segments.clear()
             self._is_held = False
+
+    def _detach(self) -> None:
+        if self.reader and self.receiver:
+            self.reader.close(self._clock.lab_us)
+        self.receiver = None
 
     # ---- segments ---------------------------------------------------------------------------------------------------
 
@@ -231,7 +243,11 @@ class Endpoint:
         self._accept = None
         if segment.kind == b"window":
             self.window_bytes += segment.numbers[0]
-        if segment.kind == b"reset":
+        reader = self.reader if segment.data or segment.kind == b"end" else None
+        if reader and not reader.read_received(segment.data or b"", self._clock.lab_us):
+            self._send(b"reset")
+            self._fail(errno.ECONNRESET)
+        elif segment.kind == b"reset":
             self._fail(errno.ECONNRESET)
         elif self.receiver is not None:
             self.receiver(segment.kind, *segment.numbers, data=segment.data)

@@ -1,0 +1,195 @@
+"""Selects the few requests of an application that explain a failed check, and describes them.
+
+They come from two sources. A check that prints an ID, as in "order 5ae301 was charged twice", selects the requests that
+contain it. A fault selects those around it, as in this story of a lock:
+
+    worker1 to redis: SET lock 7f NX PX 2000 → OK      before the fault
+    worker1 to db: SELECT balance FROM account → 10    the request at which it struck
+    worker1 is paused for 3.0 s before it reads the response
+    worker2 to redis: SET lock 9c NX PX 2000 → OK      another program gets the same result meanwhile
+    worker2 to db: UPDATE account SET balance = 30     the last such write meanwhile
+    worker1 resumes
+    worker1 to db: UPDATE account SET balance = 20     the next write
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from cluster.causes.own.failure_story.model import StoryLine
+from cluster.causes.own.failure_story.suspects import Fault
+from cluster.core.types import SECOND, Micros
+from cluster.telemetry.traffic import RequestRecord
+
+REQUESTS_MAX: Final = 7  # most take two rows, and the story must fit on a screen
+_ID_REQUESTS_MAX = 5
+_BEFORE_MAX = 2  # enough for a lock and a read
+_SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`
+_NEARBY_US: Micros = 3 * SECOND  # an earlier or later request belongs to other work
+_TEXT_CHARS_MAX = 90
+_RESULT_CHARS_MAX = 50
+_ID_CHARS_MIN = 3  # a shorter number in a result is usually a count, as in `INSERT 0 1`
+_WORD = re.compile(r"\w+(?:[-.:@]\w+)*")
+# "The balance is 120" and "ran 2 times" state quantities. The parentheses are faultline's own additions.
+_NOT_AN_ID = re.compile(
+    r"\b(?:is|are|was|were|to|of|has|have|by|but|than|not|only|got)\s-?[\d.]+\b|\b\d+\stimes|\s\(.*\)$"
+)
+_READ = re.compile(
+    r"(?i)(?:select|begin|start|commit|end|rollback|head|options|[hm]?get\w*|exists|p?ttl|\w?scan|\w(?:len|card|range\w*)"
+    r"|smembers|sismember|zrevrange\w*|zscore|watch|multi|p?subscribe|publish)\b"
+)
+_BEGIN = re.compile(r"(?i)(?:begin|start\stransaction)\b[^;]*;?")
+_END = re.compile(r"(?i)(?:commit|end|rollback);?")
+
+
+def find_id(evidence: str, requests: Sequence[RequestRecord]) -> tuple[str, list[RequestRecord]]:
+    """Return the word of a check's output that best identifies some requests, and those requests."""
+    totals = defaultdict[str, int](int)
+    for request in requests:
+        totals[request.shape] += 1
+    words = dict.fromkeys(_WORD.findall(_NOT_AN_ID.sub(" ", evidence)))
+    for word in sorted(words, key=lambda word: not _has_digit(word)):
+        by_shape = defaultdict[str, list[RequestRecord]](list)
+        for request in requests:
+            if _contains(request, word):
+                by_shape[request.shape].append(request)
+        # A plain word in most requests of its shape is the name of a field, such as "order".
+        limits = {shape: _SAME_SHAPE_MAX if _has_digit(word) else totals[shape] // 3 for shape in by_shape}
+        found = [each for shape, group in by_shape.items() if len(group) <= limits[shape] for each in group]
+        if found:
+            return word, sorted(found, key=lambda each: each.id)
+    return "", []
+
+
+def _has_digit(word: str) -> bool:
+    return any(map(str.isdigit, word))
+
+
+def _contains(request: RequestRecord, word: str) -> bool:
+    texts = (request.text, request.result) if len(word) >= _ID_CHARS_MIN else (request.text,)
+    return any(word in text and _find_word(text, word) >= 0 for text in texts) and _find_word(request.shape, word) < 0
+
+
+def _find_word(text: str, word: str) -> int:
+    found = re.search(rf"(?<![^\W_])(?<!\d\.){re.escape(word)}(?![^\W_]|\.\d)", text)
+    return found.start() if found else -1
+
+
+def _is_write(request: RequestRecord) -> bool:
+    return not _READ.match(request.shape)
+
+
+class RequestStory:
+    """The requests of a run, for the failure with this `evidence`. `names` has the name of each node."""
+
+    def __init__(self, requests: Iterable[RequestRecord], evidence: str, names: Mapping[str, str]) -> None:
+        self._requests = sorted(requests, key=lambda each: each.id)
+        self._names = names
+        self._id, named = find_id(evidence, self._requests)
+        # Writes say more than reads, and an attempt that was refused has done nothing.
+        ranked = sorted(named, key=lambda each: (not _is_write(each), each.is_error))
+        self._named = sorted(ranked[:_ID_REQUESTS_MAX], key=lambda each: each.id)
+        self._named_count = len(named)
+
+    def describe_named(self) -> list[StoryLine]:
+        """Describe the requests with the check's ID. Each line's period begins at the previous one."""
+        lines: list[StoryLine] = []
+        for request in self._named:
+            lines.append(self._describe(request, self._named, lines[-1].at_us if lines else request.sent_us))
+        return lines
+
+    def is_interrupted_by(self, fault: Fault) -> bool:
+        """Return whether the fault began between two of those requests."""
+        return len({each.sent_us <= fault.line.at_us for each in self._named}) == 2
+
+    def describe_all(self, faults: Sequence[Fault]) -> tuple[list[StoryLine], str]:
+        """Describe those requests, and the ones around `faults`, of which the likeliest is first. Add a remark."""
+        struck = {fault: self._find_struck(fault) for fault in faults}
+        chosen = dict.fromkeys([*filter(None, struck.values()), *self._named])
+        for fault in faults[:1]:
+            if not self.is_interrupted_by(fault):  # otherwise the requests with the ID already show what it did
+                around = [each for each in self._list_around(fault, struck[fault]) if each not in chosen]
+                chosen |= dict.fromkeys(around[: max(0, REQUESTS_MAX - len(chosen))])
+        shown = sorted(chosen, key=lambda each: each.id)
+        remark = ""
+        if self._named:
+            count = sum(_contains(each, self._id) for each in shown)
+            share = "all" if count >= self._named_count else f"{count} of the {self._named_count}"
+            remark = f"These include {share} recorded requests with {self._id}."
+        return [self._describe(each, shown, each.sent_us) for each in shown], remark
+
+    def _find_struck(self, fault: Fault) -> RequestRecord | None:
+        ids = {crash.request for crash in fault.crashes}
+        return next((each for each in self._requests if each.id in ids), None)
+
+    def _list_around(self, fault: Fault, struck: RequestRecord | None) -> Iterator[RequestRecord]:
+        """Yield the requests that show what a fault has interrupted, the most telling first."""
+        began_us, ended_us = fault.line.at_us, fault.ended_us
+        near = [each for each in self._requests if began_us - _NEARBY_US <= each.sent_us <= ended_us + _NEARBY_US]
+        near = [each for each in near if not _BEGIN.fullmatch(each.shape) and not _END.fullmatch(each.shape)]
+        own = [each for each in near if each.source in fault.line.nodes]
+        if not own:  # a database's callers show what it has lost
+            writes = [each for each in near if each.target in fault.line.nodes and _is_write(each)]
+            yield from [each for each in writes if each.sent_us <= began_us][-_BEFORE_MAX:]
+            return
+        earlier = [each for each in own if (each.id <= struck.id if struck else each.sent_us <= began_us)]
+        before = list({each.shape: each for each in earlier}.values())
+        before = sorted(before, key=lambda each: each.id)[-_BEFORE_MAX:]
+        later = [each for each in own if each.sent_us > began_us and (not struck or each.id > struck.id)]
+        write = next(filter(_is_write, later), None) if fault.verb != "crash" else None
+        during = [each for each in near if began_us < each.sent_us <= ended_us and each not in own]
+        yield from reversed(before)
+        if write is not None:
+            yield write
+            yield from [each for each in during if each.shape == write.shape and not each.is_error][-1:]
+        for request in filter(_is_write, before):
+            yield from [each for each in during if (each.shape, each.result) == (request.shape, request.result)][:1]
+
+    def _describe(self, request: RequestRecord, shown: Sequence[RequestRecord], since_us: Micros) -> StoryLine:
+        text = self._abridge(request.text, _TEXT_CHARS_MAX)
+        if request.result == request.text:  # PostgreSQL's response to COMMIT
+            text += " → done"
+        elif request.result:
+            text += f" → {self._abridge(request.result, _RESULT_CHARS_MAX)}"
+        elif request.loss:
+            text += " → no response"
+        if ending := self._describe_ending(request, shown):
+            text += f", {ending}"
+        source, target = (self._names.get(end, end) for end in (request.source, request.target))
+        line = f"{source} to {target}: {text}"
+        ends = (request.source, request.target)
+        return StoryLine(request.sent_us, "request", ends, line, requested_us=since_us, request=text)
+
+    def _describe_ending(self, request: RequestRecord, shown: Sequence[RequestRecord]) -> str:
+        """Say how the transaction of a write has ended, unless a line shows that."""
+        if not _is_write(request) or request.is_error:
+            return ""
+        marks = [
+            each
+            for each in self._requests
+            if each.connection == request.connection and (_BEGIN.fullmatch(each.shape) or _END.fullmatch(each.shape))
+        ]
+        earlier = [each for each in marks if each.id < request.id]
+        if not earlier or not _BEGIN.fullmatch(earlier[-1].shape):
+            return ""
+        end = next((each for each in marks if each.id > request.id), None)
+        if end is None:
+            return "never committed"
+        if end in shown:
+            return ""
+        outcome = "a failed COMMIT" if end.is_error else end.result or f"{end.text} without a response"
+        return f"then {outcome}"
+
+    def _abridge(self, text: str, chars_max: int) -> str:
+        """Shorten a text, but keep the ID in it."""
+        if len(text) <= chars_max:
+            return text
+        index = _find_word(text, self._id) if self._id else -1
+        if index + len(self._id) < chars_max:
+            return f"{text[: chars_max - 1]}…"
+        half = chars_max // 2
+        start = max(half, index - half // 2)
+        return f"{text[: half - 1]}…{text[start : index + len(self._id) + half // 3]}…"
