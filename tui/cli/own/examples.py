@@ -65,6 +65,8 @@ EXAMPLES = (
     Example("broadcast.mjs", "Batched broadcast in JavaScript (needs Node.js)", "-w broadcast --nemesis partition"),
     Example("node.mjs", "Library for the JavaScript nodes"),
     *(Example(f"{name}.toml", f"Server file for {servers} (needs {needs})", "") for name, servers, needs in SERVERS),
+    Example("shop.toml", "Server file for shop.py, with a driver and a check", ""),
+    Example("shop.py", "An application with the application tutorial's double charge"),
     Example("faultline_state.go", "Function that reports a Raft server's state, in Go"),
     Example("faultline_state.rs", "The same in Rust"),
     Example("FaultlineState.java", "The same in Java"),

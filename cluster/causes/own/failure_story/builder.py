@@ -73,6 +73,8 @@ def build_failure_story(
     proof = [line for line in proof if line.is_wrong or line in proof[-_PROOF_LINES_MAX:]]
     causes = list(map(read_cause, diagnosis.causes))
     ranked = focus.rank(context.faults)
+    if is_application_check and not named:  # without a clue, a longer fault is the likelier one
+        ranked.sort(key=lambda fault: (focus.rate(fault), fault.line.at_us - fault.ended_us))
     faults = _select_faults(context, focus, ranked, diagnosis)
     if not diagnosis.runs and any(map(requests.is_interrupted_by, faults)):  # the others are only counted
         faults = list(filter(requests.is_interrupted_by, faults))

@@ -23,10 +23,12 @@ from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.suspects import Fault
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.traffic import RequestRecord
+from cluster.text.durations import format_duration
 
 REQUESTS_MAX: Final = 7  # most take two rows, and the story must fit on a screen
 _ID_REQUESTS_MAX = 5
-_BEFORE_MAX = 2  # enough for a lock and a read
+_WRITES_MAX = 2  # before a fault of the database
+_SLOW_US: Micros = SECOND  # such a response has waited for something, as for a row's lock
 _SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`
 _NEARBY_US: Micros = 3 * SECOND  # an earlier or later request belongs to other work
 _TEXT_CHARS_MAX = 90
@@ -82,6 +84,20 @@ def _is_write(request: RequestRecord) -> bool:
     return not _READ.match(request.shape)
 
 
+def _find_unit_of_work(requests: Sequence[RequestRecord]) -> list[RequestRecord]:
+    """Return a program's last requests, since its longest rest in the last round of its loop."""
+    shapes: set[str] = set()
+    start = len(requests)
+    while start and requests[start - 1].shape not in shapes:
+        start -= 1
+        shapes.add(requests[start].shape)
+
+    def measure_rest_us(index: int) -> Micros:
+        return requests[index].sent_us - requests[index - 1].sent_us if index else _NEARBY_US
+
+    return list(requests[max(range(start, len(requests)), key=measure_rest_us, default=0) :])
+
+
 class RequestStory:
     """The requests of a run, for the failure with this `evidence`. `names` has the name of each node."""
 
@@ -129,24 +145,25 @@ class RequestStory:
         """Yield the requests that show what a fault has interrupted, the most telling first."""
         began_us, ended_us = fault.line.at_us, fault.ended_us
         near = [each for each in self._requests if began_us - _NEARBY_US <= each.sent_us <= ended_us + _NEARBY_US]
-        near = [each for each in near if not _BEGIN.fullmatch(each.shape) and not _END.fullmatch(each.shape)]
+        near = [each for each in near if not _BEGIN.fullmatch(each.shape)]
         own = [each for each in near if each.source in fault.line.nodes]
         if not own:  # a database's callers show what it has lost
             writes = [each for each in near if each.target in fault.line.nodes and _is_write(each)]
-            yield from [each for each in writes if each.sent_us <= began_us][-_BEFORE_MAX:]
+            yield from [each for each in writes if each.sent_us <= began_us][-_WRITES_MAX:]
             return
         earlier = [each for each in own if (each.id <= struck.id if struck else each.sent_us <= began_us)]
-        before = list({each.shape: each for each in earlier}.values())
-        before = sorted(before, key=lambda each: each.id)[-_BEFORE_MAX:]
-        later = [each for each in own if each.sent_us > began_us and (not struck or each.id > struck.id)]
-        write = next(filter(_is_write, later), None) if fault.verb != "crash" else None
-        during = [each for each in near if began_us < each.sent_us <= ended_us and each not in own]
-        yield from reversed(before)
-        if write is not None:
-            yield write
+        work = _find_unit_of_work(earlier)
+        # After a crash, the next request belongs to new work.
+        later = [] if fault.verb == "crash" else own[len(earlier) :]
+        finish = [each for each in later if _is_write(each) or _END.fullmatch(each.shape)][:1]
+        during = [each for each in near if began_us < each.sent_us <= ended_us and each.source not in fault.line.nodes]
+        writes = list(filter(_is_write, work + finish))
+        yield from work[:1] + finish
+        for write in writes[:1]:  # the first often takes a lock, which nobody else should get meanwhile
+            yield from [each for each in during if (each.shape, each.result) == (write.shape, write.result)][:1]
+        for write in writes[1:2]:  # and the second changes the data
             yield from [each for each in during if each.shape == write.shape and not each.is_error][-1:]
-        for request in filter(_is_write, before):
-            yield from [each for each in during if (each.shape, each.result) == (request.shape, request.result)][:1]
+        yield from work[1:]
 
     def _describe(self, request: RequestRecord, shown: Sequence[RequestRecord], since_us: Micros) -> StoryLine:
         text = self._abridge(request.text, _TEXT_CHARS_MAX)
@@ -156,6 +173,8 @@ class RequestStory:
             text += f" → {self._abridge(request.result, _RESULT_CHARS_MAX)}"
         elif request.loss:
             text += " → no response"
+        if request.result and request.ended_us - request.sent_us >= _SLOW_US:
+            text += f" after {format_duration(request.ended_us - request.sent_us)}"
         if ending := self._describe_ending(request, shown):
             text += f", {ending}"
         source, target = (self._names.get(end, end) for end in (request.source, request.target))
