@@ -1,7 +1,7 @@
 """A small shop with a bug: a retry can charge an order twice. It needs only Python's standard library.
 
 shop.py payments PORT DATABASE    serves POST /charges, and stores the charges in SQLite
-shop.py checkout URL              charges one order after another, and retries after an error
+shop.py checkout PORT             charges one order after another, and retries after an error
 shop.py audit DATABASE            prints each order that was charged more than once
 """
 
@@ -10,8 +10,8 @@ import json
 import sqlite3
 import sys
 import time
-import urllib.request
-from http.client import HTTPException
+from contextlib import closing
+from http.client import HTTPConnection, HTTPException
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 
@@ -31,17 +31,20 @@ def serve_payments(port: str, path: str) -> None:
     HTTPServer(("127.0.0.1", int(port)), Handler).serve_forever()
 
 
-def run_checkout(url: str) -> None:
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # ignores $http_proxy
+def post_charge(port: str, order: str) -> None:
+    with closing(HTTPConnection("127.0.0.1", int(port), timeout=2)) as connection:
+        connection.request("POST", "/charges", json.dumps({"order": order}), {"Content-Type": "application/json"})
+        connection.getresponse()
+
+
+def run_checkout(port: str) -> None:
     for number in itertools.count(101):
-        body = json.dumps({"order": f"A{number}"}).encode()
-        request = urllib.request.Request(f"{url}/charges", body, {"Content-Type": "application/json"})
         while True:
             try:
-                opener.open(request, timeout=2).close()
+                post_charge(port, f"A{number}")
                 break
             except (OSError, HTTPException) as error:
-                print(f"retrying order A{number} after {error!r}", file=sys.stderr)
+                sys.stderr.write(f"retrying order A{number} after {error!r}\n")
                 time.sleep(0.2)
         time.sleep(0.1)
 
@@ -49,15 +52,15 @@ def run_checkout(url: str) -> None:
 def audit(path: str) -> None:
     query = "SELECT order_id, count(*) FROM charges GROUP BY order_id HAVING count(*) > 1"
     for order, count in sqlite3.connect(path).execute(query):
-        print(f"order {order} was charged {count} times")
+        sys.stdout.write(f"order {order} was charged {count} times\n")
 
 
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["payments", port, path]:
             serve_payments(port, path)
-        case ["checkout", url]:
-            run_checkout(url)
+        case ["checkout", port]:
+            run_checkout(port)
         case ["audit", path]:
             audit(path)
         case _:

@@ -31,6 +31,7 @@ _INVOCATION = re.compile(r"(?:^|\$ |\| )(?:\./)?faultline ((?:\\\n|.)+)", re.MUL
 _PROGRAMS = {
     "servers.md": ("postgres", "redis-server"),
     "server-causes.md": ("redis-server", "redis-cli"),
+    "application.md": ("native",),
     "server-tutorial.md": ("native", "gdb"),
 }
 # Nothing on these pages runs in real time, so their sweeps need not delay the tests that do.

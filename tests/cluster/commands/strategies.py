@@ -58,6 +58,7 @@ def tunings(draw: st.DrawFn) -> model.Tune:
 
 processes = st.sampled_from(["w1", "w2", "payd"])
 RUN = incident_dialect(("w1", "w2", "payd"), {}, ("pay.before@w1",), ("w1",))
+PATTERNS = ("COMMIT", 'SELECT "a" -> ? | ? FROM t FOR UPDATE', "SET x for 3s", "POST /a/?/b; …; it's")
 COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Partition: st.one_of(
         st.builds(model.Partition, sides=st.lists(targets, min_size=2, max_size=16).map(tuple), for_us=for_us),
@@ -69,6 +70,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Crash: st.builds(model.Crash, targets=targets, for_us=for_us),
     model.Restart: st.builds(model.Restart, targets),
     model.Resume: st.builds(model.Resume, targets),
+    model.LoseResponse: st.builds(model.LoseResponse, targets, after=st.sampled_from(PATTERNS)),
     model.Wipe: st.builds(model.Wipe, targets),
     model.Latency: slows(),
     model.RandomLinkFault: st.builds(

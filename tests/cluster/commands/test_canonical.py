@@ -32,7 +32,7 @@ def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.Da
         return
     text = command.canonical()
     dialect = RUN if isinstance(command, model.IncidentCommand) else LAB
-    if kind in (model.Truncate, model.Refuse, model.Action):
+    if kind in (model.Truncate, model.Refuse, model.Action, model.LoseResponse):
         dialect = replace(server_dialect({"db": ("n1",)}), actions=("remove",))
     assert command.verb in BY_STORED_NAME | (INCIDENT_VERBS_BY_NAME if dialect is RUN else {})
     if len(text) <= LINE_CHARS_MAX:
@@ -69,3 +69,10 @@ def _fits(command: model.SetSetting) -> bool:
 )
 def test_equivalent_spellings_have_one_canonical_text(asked: str, written: str) -> None:
     assert parse(asked).canonical() == written
+
+
+@pytest.mark.parametrize(
+    "asked", ['pause db 2s after "POST /a"', "pause db AFTER POST /a for 2 s", "pause db after “POST /a” 2s"]
+)
+def test_duration_can_precede_or_follow_a_request(asked: str) -> None:
+    assert parse(asked, server_dialect({"db": ("n1",)})).canonical() == 'pause n1 for 2s after "POST /a"'

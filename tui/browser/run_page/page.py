@@ -104,7 +104,7 @@ class Page:
         yield "</table>"
         yield from (f"<p>{self._escape(remark)}</p>" for remark in story.remark.splitlines())
         yield "</section>"
-        yield draw_story(story, self.run.view, self._escape)
+        yield draw_story(story, self.run, self._escape)
 
     def _list_summary(self, story: FailureStory | None) -> list[Row]:
         run, view = self.run, self.run.view

@@ -2,51 +2,64 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import PurePath
+
+from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
-from cluster.core.types import SECOND
 from cluster.telemetry.sequence import Actor, Condition, Sequence, Step, Tone
-from cluster.telemetry.view import ClusterView
+from tui.browser.run_page.timeline import Timeline
 from tui.widgets.sequence import render_sequence
 
 _WIDTH = 128  # columns of the page's monospace font
-_CARDS_HEIGHT = 3
+_CARDS_HEIGHT = 4
+_RESULT_CHARS_MAX = 22  # fits inside an arrow; the story above the picture has the rest
 _CONDITIONS: dict[str, Condition] = {"pause": "paused", "crash": "down", "stop": "down", "power": "down"}
-_CLASSES = {"bad": "fail", "dead": "fail", "paused": "fault", "cut": "info", "faint": "faint", "dim": "faint"}
+_CLASSES = {"bad": "fail", "dead": "fail", "paused": "fault", "cut": "fail", "faint": "faint", "dim": "faint"}
 
 
-def draw_story(story: FailureStory, view: ClusterView, escape: Callable[[str], str]) -> str:
+def draw_story(story: FailureStory, run: Timeline, escape: Callable[[str], str]) -> str:
     """Return the picture as HTML, or "" if the story has no request."""
-    if not any(line.kind == "request" for line in story.lines):
+    if not any(line.request for line in story.lines):
         return ""
-    names = {server.node: server.name for server in view.servers}
+    names = {server.node: server.name for server in run.view.servers}
+    steps = [step for line in story.lines for step in _list_steps(line, story.headline, names, run)]
+    steps.sort(key=lambda step: step.at_s)
     conditions: dict[str, Condition] = {}
-    steps = []
-    for line in story.lines:
-        ends = [names.get(node, node) for node in line.nodes]
-        if line.kind == "repair" or line.verb in _CONDITIONS:
-            conditions = conditions | dict.fromkeys(ends, _CONDITIONS.get(line.verb, ""))
-        steps.append(_build_step(line, ends, conditions, story.headline))
+    for index, step in enumerate(steps):
+        conditions = conditions | step.conditions
+        steps[index] = replace(step, conditions=conditions)
+    programs = {server.name: PurePath(server.command.partition(" ")[0]).name for server in run.view.servers}
     ids = dict.fromkeys(name for step in steps for name in (step.sender, step.receiver) if name)
-    sequence = Sequence(tuple(Actor(name, "") for name in ids), tuple(steps), len(steps))
-    rows = render_sequence(sequence, _WIDTH, _CARDS_HEIGHT + 2 * len(steps) + 1)
-    html = (
-        "".join(
-            f'<span class="{_CLASSES.get(style.partition("+")[0], "")}">{escape(text)}</span>' for text, style in row
-        )
-        for row in rows
-    )
-    return '<pre id="picture" role="img" aria-label="The story as a sequence diagram">{}</pre>'.format("\n".join(html))
+    actors = tuple(Actor(name, programs.get(name, "")) for name in ids)
+    rows = render_sequence(Sequence(actors, tuple(steps), len(steps)), _WIDTH, _CARDS_HEIGHT + 2 * len(steps))
+    html = "\n".join("".join(_wrap(escape(text), style) for text, style in row) for row in rows)
+    return f'<pre id="picture" role="img" aria-label="The story as a sequence diagram">{html}</pre>'
 
 
-def _build_step(line: StoryLine, ends: list[str], conditions: dict[str, Condition], headline: str) -> Step:
-    at_s = float(line.time.split()[0]) if line.time else line.at_us / SECOND
-    if line.kind == "request":
-        return Step(at_s, line.request, *ends[:2], conditions=conditions)
-    if line.is_wrong:
-        return Step(at_s, headline, tone="harm", conditions=conditions)
-    tone: Tone = "" if line.kind == "repair" else "network"
-    if line.verb in _CONDITIONS:
-        tone = "paused" if line.verb == "pause" else "down"
-    return Step(at_s, line.text, receiver=ends[0] if len(ends) == 1 else "", tone=tone, conditions=conditions)
+def _wrap(html: str, style: str) -> str:
+    name = _CLASSES.get(style.partition("+")[0])
+    return f"<span class={name}>{html}</span>" if name else html
+
+
+def _list_steps(line: StoryLine, headline: str, names: Mapping[str, str], run: Timeline) -> Iterator[Step]:
+    """Yield the steps of a line. Their `conditions` are only those that they change."""
+    at_s = run.to_seconds(line.at_us)
+    ends = [names.get(node, node) for node in line.nodes]
+    receiver = ends[0] if len(ends) == 1 else ""
+    if request := line.request:
+        yield Step(at_s, line.label, *ends[:2])
+        if request.result:
+            result = request.result[:_RESULT_CHARS_MAX] + "…" * (len(request.result) > _RESULT_CHARS_MAX)
+            is_lost = bool(request.loss)
+            text, ended_s = f"lost: {result}" if is_lost else result, run.to_seconds(request.ended_us)
+            yield Step(ended_s, text, ends[1], ends[0], "network" if is_lost else "", is_blocked=is_lost)
+    elif line.is_wrong:
+        yield Step(at_s, headline, tone="harm")
+    elif line.kind == "repair" or line.verb in _CONDITIONS:
+        condition = _CONDITIONS.get(line.verb, "")
+        tone: Tone = "paused" if condition == "paused" else "down" if condition else ""
+        yield Step(at_s, line.text, receiver=receiver, tone=tone, conditions=dict.fromkeys(ends, condition))
+    elif line.verb != "lose-response":  # the arrow of the response shows that
+        yield Step(at_s, line.text, receiver=receiver, tone="network")

@@ -7,6 +7,7 @@ from typing import Literal
 import msgspec
 
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.traffic import RequestRecord
 
 LineKind = Literal["fault", "repair", "role", "operation", "request", "state", "exit", "disk", "cause", "check"]
 
@@ -22,7 +23,7 @@ class StoryLine(msgspec.Struct, frozen=True):
         is_wrong: Whether the event shows the violation.
         requested_us, is_final: When an operation was sent, and whether it is a final read.
         remark: What the story adds below its lines if it shows this one.
-        verb, request: For a picture, a fault's verb, and the text of a request without its two `nodes`.
+        verb, request, label: For a picture: a fault's verb, or a request and its name in a few words.
     """
 
     at_us: Micros
@@ -38,7 +39,8 @@ class StoryLine(msgspec.Struct, frozen=True):
     is_final: bool = False
     remark: str = ""
     verb: str = ""
-    request: str = ""
+    request: RequestRecord | None = None
+    label: str = ""
 
 
 class FailureStory(msgspec.Struct, frozen=True):

@@ -33,6 +33,7 @@ _SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as i
 _NEARBY_US: Micros = 3 * SECOND  # an earlier or later request belongs to other work
 _TEXT_CHARS_MAX = 90
 _RESULT_CHARS_MAX = 50
+_LABEL_CHARS_MAX = 30
 _ID_CHARS_MIN = 3  # a shorter number in a result is usually a count, as in `INSERT 0 1`
 _WORD = re.compile(r"\w+(?:[-.:@]\w+)*")
 # "The balance is 120" and "ran 2 times" state quantities. The parentheses are faultline's own additions.
@@ -43,6 +44,7 @@ _READ = re.compile(
     r"(?i)(?:select|begin|start|commit|end|rollback|head|options|[hm]?get\w*|exists|p?ttl|\w?scan|\w(?:len|card|range\w*)"
     r"|smembers|sismember|zrevrange\w*|zscore|watch|multi|p?subscribe|publish)\b"
 )
+_TABLE = re.compile(r"(?i)(?:^update|\sinto|\sfrom)\s(\S+)")
 _BEGIN = re.compile(r"(?i)(?:begin|start\stransaction)\b[^;]*;?")
 _END = re.compile(r"(?i)(?:commit|end|rollback);?")
 
@@ -179,8 +181,17 @@ class RequestStory:
             text += f", {ending}"
         source, target = (self._names.get(end, end) for end in (request.source, request.target))
         line = f"{source} to {target}: {text}"
-        ends = (request.source, request.target)
-        return StoryLine(request.sent_us, "request", ends, line, requested_us=since_us, request=text)
+        ends, label = (request.source, request.target), self._label(request)
+        return StoryLine(request.sent_us, "request", ends, line, requested_us=since_us, request=request, label=label)
+
+    def _label(self, request: RequestRecord) -> str:
+        """Name a request by its command, its table, key or path, and the ID if it has it."""
+        words = request.text.split()[:2]
+        if table := _TABLE.search(request.shape):
+            words[1:] = [table[1]]
+        label = self._abridge(" ".join(words), _LABEL_CHARS_MAX)
+        lacks_id = self._id and _find_word(request.text, self._id) >= 0 > _find_word(label, self._id)
+        return f"{label} {self._id}" if lacks_id else label
 
     def _describe_ending(self, request: RequestRecord, shown: Sequence[RequestRecord]) -> str:
         """Say how the transaction of a write has ended, unless a line shows that."""

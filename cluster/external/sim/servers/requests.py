@@ -28,6 +28,7 @@ from cluster.external.sim.servers.strikes import ServerStriker
 from cluster.external.sim.servers.tcp import Endpoint
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.targets import kind_of
+from cluster.server_file.model import ServerFile
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.script.schedule import executed_command
@@ -90,6 +91,7 @@ class RequestStriker:
     """Create it before the servers start. Call `begin` and `stop` around the workload, and `end_turn` after a turn.
 
     Args:
+        file: The whole file. The setup has only its outline, without the secrets.
         may_strike: Returns whether a random fault may now strike a server.
         report: Receives the point of each fault. Without it, no request is recorded.
     """
@@ -97,14 +99,13 @@ class RequestStriker:
     def __init__(
         self,
         setup: ProgramSetup,
+        file: ServerFile,
         fleet: ServerFleet,
         commands: CommandRunner[ServerStriker],
         clock: Clock,
         may_strike: Callable[[NodeId], bool],
         report: Callable[[CrashObserved], None] | None,
     ) -> None:
-        file = setup.options.servers
-        assert file is not None
         self._setup = setup
         self._fleet = fleet
         self._commands = commands

@@ -96,7 +96,7 @@ class ServerRun(Run):
                     setup, self._nodes, self._commands, self.clock, self._report_crash, self._reach.acting
                 )
                 self._requests = RequestStriker(
-                    setup, self._nodes, self._commands, self.clock, self._points.may_strike, self._listener
+                    setup, file, self._nodes, self._commands, self.clock, self._points.may_strike, self._listener
                 )
                 self._commands.striker.find_leader = self._find_leader
                 self._roles = StatedRoles(engine.states.tracker)

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 
 import pytest
 
@@ -13,9 +14,11 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
+from cluster.server_file.passwords import MASK
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.e2e.shop import DRIVER, check_table, describe_shop
 from tests.programs import needs
+from tui.cli.own.examples import EXAMPLES_DIR
 
 pytestmark = needs("native")
 
@@ -120,7 +123,7 @@ def test_only_a_driver_fails_by_exiting_during_a_fault(run, keys, error):
 LOCKING_WORKER = """
 import urllib.request as web
 def call(path):
-    return web.urlopen('http://127.0.0.1:{store.client}/' + path).read().decode()
+    return web.urlopen('http://127.0.0.1:{store.client}/' + path, None if path == 'read' else b'').read().decode()
 while True:
     if call('lock/{index}') == 'yes':
         call('write/%d' % (int(call('read')) + 1))
@@ -144,15 +147,16 @@ while True:
             value, expiry = int(argument[0]), 0
         connection.send(b'HTTP/1.0 200 OK\\r\\n\\r\\n' + body.encode())
 """
+LOCK_FILE = (
+    python_table("server.store", LOCK_STORE, "ports = ['client']\nfile.lost = ''")
+    + python_table("server.worker", LOCKING_WORKER, "count = 2\ndepends_on = ['store']")
+    + check_table("no-lost-update", "cat {store.data}/lost")
+)
 
 
 def test_long_pause_at_a_request_outlasts_a_lease_and_replays_exactly(tmp_path):
     path = tmp_path / "lock.toml"
-    path.write_text(
-        python_table("server.store", LOCK_STORE, "ports = ['client']\nfile.lost = ''")
-        + python_table("server.worker", LOCKING_WORKER, "count = 2\ndepends_on = ['store']")
-        + check_table("no-lost-update", "cat {store.data}/lost")
-    )
+    path.write_text(LOCK_FILE)
     with open_sweep(path, for_s=0, faults="pause") as (launcher, plan):
         for seed in range(20):
             records = StoryRecords()
@@ -162,6 +166,65 @@ def test_long_pause_at_a_request_outlasts_a_lease_and_replays_exactly(tmp_path):
         assert run_program(launcher, outcome.setup).trace_hash == outcome.trace_hash
     story = build_failure_story(records)
     assert story.headline == "an update was lost"
-    pause = r"worker\d is paused for [\d.]+ s between sending `GET /(read|lock/\?)` and reading the response"
-    assert any(re.fullmatch(pause, line.text) for line in story.lines)
-    assert max(point.for_us for point in outcome.setup.crash_points) > 30 * SECOND
+    assert max(line.command.for_us for line in outcome.injected if line.command.after) > 30 * SECOND
+
+
+def test_story_of_an_expired_lease_shows_both_holders(tmp_path):
+    path = tmp_path / "lock.toml"
+    path.write_text(LOCK_FILE)
+    story = run_story(path, 'at 2 pause worker1 for 35s after "get /read"', for_s=38)
+    texts = [re.sub(r"/write/\d+", "/write/N", line.text).partition(" → ")[0] for line in story.lines]
+    assert texts == [
+        "worker1 to store: POST /lock/1",
+        "worker1 to store: GET /read",
+        "worker1 is paused for 35.0 s before it reads the response",
+        "worker2 to store: POST /lock/2",
+        "worker2 to store: POST /write/N",
+        "worker1 resumes",
+        "worker1 to store: POST /write/N",
+        "the check no-lost-update fails",
+    ]
+
+
+def run_story(path, *script, for_s=2):
+    records = StoryRecords()
+    with open_sweep(path, *script, for_s=for_s, faults="none") as (launcher, plan):
+        run_program(launcher, choose_setup(plan, 0), records.add)
+    return build_failure_story(records)
+
+
+@pytest.mark.parametrize("keeps_values", [True, False])
+def test_lost_response_has_taken_effect_and_its_values_are_stored_only_if_allowed(tmp_path, keeps_values):
+    shutil.copy(EXAMPLES_DIR / "shop.py", tmp_path)
+    path = tmp_path / "shop.toml"
+    path.write_text(f"request_values = {str(keeps_values).lower()}\n" + (EXAMPLES_DIR / "shop.toml").read_text())
+    story = run_story(path, "at 1 lose-response checkout after POST")
+    order = re.fullmatch(r"order (A\d+) was charged 2 times", story.headline)[1]
+    request = f'POST /charges {{"order": "{order}"}} → 201 Created' if keeps_values else "POST /charges → 201"
+    request = f"checkout to payments: {request}"
+    loss = "the response is lost: the connection of checkout is reset"
+    assert [line.text for line in story.lines[:-1]] == [request, loss, request]
+    assert [line.request.loss for line in story.lines if line.request] == ["response", ""]
+
+
+def test_scripted_fault_whose_request_never_comes_makes_the_run_vacuous(run):
+    text = (EXAMPLES_DIR / "shop.toml").read_text().replace("{dir}", str(EXAMPLES_DIR))
+    outcome = run(text, "at 0.5 crash checkout after COMMIT")
+    assert (outcome.verdict, outcome.reason) == (
+        "vacuous",
+        "line 1 of the script never struck: no later request matched `COMMIT`; its target sent `POST /charges`",
+    )
+
+
+def test_password_of_the_file_is_masked_in_a_request_and_its_result(tmp_path):
+    driver = "import urllib.request as web\nweb.urlopen('http://127.0.0.1:{store.client}/a/{store.password}').read()"
+    store = LOCK_STORE.replace("body = str(value)", "body = argument[0]")
+    (tmp_path / "echo.toml").write_text(
+        python_table("server.store", store, "ports = ['client']\npassword = 'opensesame'")
+        + python_table("server.user", driver, "driver = true")
+    )
+    records = StoryRecords()
+    with open_sweep(tmp_path / "echo.toml", for_s=1, faults="none") as (launcher, plan):
+        run_program(launcher, choose_setup(plan, 0), records.add)
+    [request] = records.requests.values()
+    assert (request.text, request.shape, request.result) == (f"GET /a/{MASK}", f"GET /a/{MASK}", f"200 {MASK}")
