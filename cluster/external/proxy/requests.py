@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Final, NamedTuple
 
@@ -109,7 +109,8 @@ class RequestReader:
         self._pending: dict[int, RequestRecord] = {}  # by their numbers on the connection
         self._previous_shape = ""
         self._loss: RequestLoss = ""
-        self._last_number = self._doomed_number = -1
+        self._last_number = -1
+        self._doomed: dict[int, Callable[[], bool]] = {}
 
     def read_sent(self, data: bytes, now_us: Micros) -> Write | None:
         """Return the requests that `data` completes, if any."""
@@ -137,17 +138,18 @@ class RequestReader:
         self._previous_shape = shapes[-1]
         return Write(tuple(shapes), record.id)
 
-    def lose_response(self) -> None:
-        """Doom the response to the last write."""
-        self._doomed_number = self._last_number
+    def lose_response(self, confirm: Callable[[], bool] = lambda: True) -> None:
+        """Doom the response to the last write. `confirm` is called when it begins, and can still spare it."""
+        self._doomed[self._last_number] = confirm
 
     def read_received(self, data: bytes, now_us: Micros) -> bool:
         """Return False if `data` begins a doomed response. The caller must then discard it, and reset both ends."""
         events = self._decoder.feed_server(data)
-        is_doomed = any(event.request.number == self._doomed_number for event in events)
+        begun = (event.request.number for event in events if event.request.number in self._doomed)
+        is_doomed = not self._loss and any(self._doomed.pop(number)() for number in begun)
         if is_doomed:
             self.close(now_us)
-            self._loss, self._doomed_number = "response", -1
+            self._loss = "response"
         for event in events:
             if event.kind == "answered" or (self._loss and event.kind == "responding"):
                 self._end(event.request.number, now_us, event.result, event.is_error)

@@ -35,6 +35,8 @@ _TEXT_CHARS_MAX = 90
 _RESULT_CHARS_MAX = 50
 _LABEL_CHARS_MAX = 30
 _ID_CHARS_MIN = 3  # a shorter number in a result is usually a count, as in `INSERT 0 1`
+_HASH_CHARS = 6  # enough to tell tokens apart
+_LONG_ID = re.compile(r"\b(?=\d*[a-f-])[0-9a-f]{8}[0-9a-f-]{12,}\b")
 _WORD = re.compile(r"\w+(?:[-.:@]\w+)*")
 # "The balance is 120" and "ran 2 times" state quantities. The parentheses are faultline's own additions.
 _NOT_AN_ID = re.compile(
@@ -155,9 +157,10 @@ class RequestStory:
             return
         earlier = [each for each in own if (each.id <= struck.id if struck else each.sent_us <= began_us)]
         work = _find_unit_of_work(earlier)
-        # After a crash, the next request belongs to new work.
-        later = [] if fault.verb == "crash" else own[len(earlier) :]
-        finish = [each for each in later if _is_write(each) or _END.fullmatch(each.shape)][:1]
+        if fault.verb == "crash":  # the next request belongs to new work
+            yield from work
+            return
+        finish = [each for each in own[len(earlier) :] if _is_write(each) or _END.fullmatch(each.shape)][:1]
         during = [each for each in near if began_us < each.sent_us <= ended_us and each.source not in fault.line.nodes]
         writes = list(filter(_is_write, work + finish))
         yield from work[:1] + finish
@@ -175,7 +178,7 @@ class RequestStory:
             text += f" → {self._abridge(request.result, _RESULT_CHARS_MAX)}"
         elif request.loss:
             text += " → no response"
-        if request.result and request.ended_us - request.sent_us >= _SLOW_US:
+        if request.result and not request.loss and request.ended_us - request.sent_us >= _SLOW_US:
             text += f" after {format_duration(request.ended_us - request.sent_us)}"
         if ending := self._describe_ending(request, shown):
             text += f", {ending}"
@@ -215,6 +218,7 @@ class RequestStory:
 
     def _abridge(self, text: str, chars_max: int) -> str:
         """Shorten a text, but keep the ID in it."""
+        text = _LONG_ID.sub(lambda found: found[0] if found[0] == self._id else f"{found[0][:_HASH_CHARS]}…", text)
         if len(text) <= chars_max:
             return text
         index = _find_word(text, self._id) if self._id else -1
@@ -222,4 +226,5 @@ class RequestStory:
             return f"{text[: chars_max - 1]}…"
         half = chars_max // 2
         start = max(half, index - half // 2)
-        return f"{text[: half - 1]}…{text[start : index + len(self._id) + half // 3]}…"
+        end = index + len(self._id) + half // 3
+        return f"{text[: half - 1]}…{text[start:end]}" + "…" * (end < len(text))

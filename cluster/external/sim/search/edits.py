@@ -55,6 +55,16 @@ def start_at(setup: ProgramSetup, start_us: Micros) -> ProgramSetup:
     )
 
 
+def close_gaps(setup: ProgramSetup, gap_max_us: Micros) -> ProgramSetup:
+    """Move faults earlier, so that no period without a fault is longer than this. Operations would not move."""
+    lines, shift_us, busy_us = [], 0, 0
+    for line in list_faults(setup):
+        shift_us += max(0, line.at_us - busy_us - gap_max_us)
+        busy_us = max(busy_us, find_end_us(setup, line))
+        lines.append(replace(line, at_us=line.at_us - shift_us))
+    return replace(with_faults(setup, lines), duration_us=min(setup.duration_us, busy_us + gap_max_us) - shift_us)
+
+
 def rotate_partition(setup: ProgramSetup) -> Iterator[ProgramSetup]:
     """If the only fault is a partition, yield setups in which other nodes are on its sides."""
     if [display_command(line.command.verb) for line in list_faults(setup)] != ["partition"]:

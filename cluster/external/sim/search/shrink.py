@@ -44,6 +44,7 @@ from cluster.external.sim.search import edits
 from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
 from cluster.external.sim.servers.requests import PAUSE_LENGTHS_US
 from cluster.external.sim.setup import PlannedOperation, ProgramSetup
+from cluster.external.targets import kind_of
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 RUNS_MAX: Final = 250
@@ -318,6 +319,8 @@ def _shorten(search: Shrinker) -> None:
     last_us = max(times_us + [line.at_us for line in search.best.injected], default=0)
     ends_us = (last_us + margin_us for margin_us in (10 * MS, SECOND, 4 * SECOND))
     search.try_first(edits.end_at(setup, end_us) for end_us in ends_us if end_us < setup.duration_us - SECOND)
+    if kind_of(setup.options.servers).is_application and not (setup.operations or setup.script or setup.crash_points):
+        search.try_first([edits.close_gaps(search.setup, _AFTERMATH_US)])  # such as that of a removed long pause
     search.try_first(edits.start_at(search.setup, min(times_us, default=0) - idle_us) for idle_us in (0, 5 * SECOND))
 
 

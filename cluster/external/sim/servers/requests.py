@@ -115,7 +115,7 @@ class RequestStriker:
         self._kind = kind_of(file)
         self._aimer = _Aimer(setup)
         self._began_us: Micros | None = None
-        self._struck: tuple[AimedFault, NodeId, Write] | None = None
+        self._pause: Callable[[], bool] | None = None
         self._chosen: list[ScriptLine] = []
         self._sent_us = defaultdict[NodeId, dict[Write, Micros]](dict)  # when each node last sent these shapes
         self.log = RequestLog(
@@ -128,12 +128,17 @@ class RequestStriker:
         self._began_us = self._clock.lab_us
 
     def end_turn(self) -> None:
-        """Begin the fault of a program that has sent its request in this turn."""
-        if self._struck is None:
-            return
-        (aimed, node, write), self._struck = self._struck, None
-        if self._commands.strike(aimed, node) and self._report is not None:
+        """Pause a program that has sent its request in this turn."""
+        if self._pause is not None:
+            pause, self._pause = self._pause, None
+            pause()
+
+    def _strike(self, aimed: AimedFault, node: NodeId, write: Write) -> bool:
+        """Return False if the fault has struck at another request meanwhile, or cannot begin."""
+        has_begun = aimed in self._commands.aimed and self._commands.strike(aimed, node)
+        if has_begun and self._report is not None:
             self._report(CrashObserved(self._clock.lab_us, node, write.describe_point(), request=write.request))
+        return has_begun
 
     def stop(self) -> str:
         """Give up the faults that still wait. Return why that makes the run vacuous, or ""."""
@@ -165,15 +170,17 @@ class RequestStriker:
     def _visit(self, node: NodeId, reader: RequestReader, write: Write) -> None:
         program = self._fleet.find_program(node)
         is_stopping = program is None or program.has_exited or self._fleet.machines[node].is_struck
-        if self._began_us is None or self._struck is not None or is_stopping:
+        if self._began_us is None or self._pause is not None or is_stopping:
             return
         now_us = self._clock.lab_us - self._began_us
         waiting = (each for each in self._commands.aimed if node in each.command.targets)
         aimed = next((each for each in waiting if write.matches(each.command.after)), None)
         if aimed := aimed or self._choose(node, write, now_us):
-            self._struck = aimed, node, write
-            if aimed.command.verb == "lose-response":
-                reader.lose_response()
+            strike = partial(self._strike, aimed, node, write)
+            if isinstance(aimed.command, model.Pause):
+                self._pause = strike
+            else:  # a crash waits for the response too, or else a blocking `BRPOP` would not have taken a job
+                reader.lose_response(strike)
         sent_us, shapes = self._sent_us[node], write._replace(request=0)
         sent_us.pop(shapes, None)
         sent_us[shapes] = now_us
