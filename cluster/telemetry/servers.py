@@ -107,6 +107,15 @@ def count_ports(file: ServerFile) -> int:
 
 def build_server_dialect(servers: Sequence[ServerInfo | Server]) -> Dialect:
     dialect = server_dialect(nodes_by_target_name(servers), {server.node: server.proxied for server in servers})
+    may_have_roles = any(not isinstance(server, ServerInfo) or server.has_role for server in servers)
+    if any(server.is_driver for server in servers) and not may_have_roles:
+        dialect = msgspec.structs.replace(
+            dialect,
+            target_noun="a server",
+            target_noun_in_list="a server",
+            target_noun_with_examples=f"a server ({', '.join(dialect.server_names)})",
+            suggested_targets=(*dialect.server_names, "any", "rest", "all", *dict(dialect.endpoints)),
+        )
     actions = dict.fromkeys(name for server in servers for name in server.actions)
     return msgspec.structs.replace(dialect, actions=tuple(actions))
 

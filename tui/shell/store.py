@@ -188,7 +188,7 @@ class Store:
     def _build_response(self, event: CommandDone) -> CommandResponse:
         text = self._pending_commands.pop(event.request)
         verb = find_verb(text, self.view.dialect)
-        undoable = verb is not None and verb.lasts and event.ok
+        undoable = verb is not None and verb.lasts and event.ok and not (verb.can_be_aimed and not event.fault)
         asked = verb is not None and (verb.group in _INFORMATIVE_GROUPS or verb.verb in _INFORMATIVE_VERBS)
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
         if event.ok and verb is not None and verb.verb == "rumour":

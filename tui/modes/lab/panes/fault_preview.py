@@ -66,7 +66,7 @@ def preview_command(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[
     sides = _sides_after(command, roster)
     if dialect.has_user_nodes:
         return tuple(
-            _describe_side_of_user_nodes(letter, side, roster)
+            _describe_side_of_user_nodes(letter, side, roster, has_votes="majority" in dialect.suggested_targets)
             for letter, side in zip(SIDE_LETTERS, sides, strict=False)
         )
     return tuple(
@@ -96,9 +96,11 @@ def _format_side_names(side: Sequence[NodeId], roster: Roster) -> str:
     return f"{names} and {len(side) - NODE_NAMES_MAX} more" if len(side) > NODE_NAMES_MAX else names
 
 
-def _describe_side_of_user_nodes(letter: str, side: Sequence[NodeId], roster: Roster) -> PreviewLine:
+def _describe_side_of_user_nodes(
+    letter: str, side: Sequence[NodeId], roster: Roster, *, has_votes: bool
+) -> PreviewLine:
     """Describe one side of a partition of user-supplied nodes, whose reaction cannot be predicted."""
-    majority = ": majority" if 2 * len(side) > len(roster.nodes) else ""
+    majority = ": majority" if has_votes and 2 * len(side) > len(roster.nodes) else ""
     return PreviewLine(
         f"{letter}  {_format_side_names(side, roster)}  {len(side)} of {len(roster.nodes)} nodes{majority}"
     )
