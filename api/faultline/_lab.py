@@ -77,7 +77,8 @@ class Lab(BaseLab):
     async def run(self, command: str) -> CommandResult:
         """Run one command of the dashboard's command line, such as "crash leader", and wait for its result.
 
-        A command that starts or ends a fault returns once the change is in effect.
+        A command that starts or ends a fault returns once the change is in effect. With `after`, it returns once the
+        fault is waiting for its request.
 
         Raises:
             UsageError: The text is not a valid command.

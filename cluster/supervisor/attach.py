@@ -51,7 +51,7 @@ from cluster.telemetry.events import (
     ShadowSuspicion,
     SupervisorTick,
 )
-from cluster.telemetry.traffic import MessagesLogged, StderrLogged, TrafficCounted
+from cluster.telemetry.traffic import MessagesLogged, RequestsLogged, StderrLogged, TrafficCounted
 from cluster.telemetry.traffic_view import without_backlog
 from cluster.telemetry.view import ClusterView
 
@@ -151,7 +151,7 @@ def _coalescing_key(event: Event) -> tuple[str, ...] | None:
             return ("tick",)
         case TrafficCounted():
             return ("traffic",)
-        case MessagesLogged() | StderrLogged():
+        case MessagesLogged() | RequestsLogged() | StderrLogged():
             return (type(event).__name__,)  # large, so a client that falls behind misses some
     return None
 

@@ -30,6 +30,7 @@ from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.overload import explain_resignation, with_scheduling_delay, with_unexplained_election
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
+from cluster.telemetry.request_groups import with_requests, with_strike
 from cluster.telemetry.roster import current_members
 from cluster.telemetry.run_story.builder import with_story
 from cluster.telemetry.series import with_new_sample
@@ -410,6 +411,19 @@ def _on_messages_logged(view: ClusterView, event: traffic.MessagesLogged) -> Clu
     return replace(view, traffic=replace(view.traffic, spreads=fold_spreads(view.traffic.spreads, event, view.nodes)))
 
 
+def _on_requests_logged(view: ClusterView, event: traffic.RequestsLogged) -> ClusterView:
+    requests = with_requests(view.traffic.requests, event, {server.node: server.group for server in view.servers})
+    return replace(view, traffic=replace(view.traffic, requests=requests))
+
+
+def _on_crash_observed(view: ClusterView, event: traffic.CrashObserved) -> ClusterView:
+    if not event.request:
+        return view
+    faults = (each.fault for each in (*view.faults.values(), *reversed(view.past_faults)))
+    verb = next((each.kind for each in faults if each.at_us == event.at_us and event.node in each.targets), "")
+    return replace(view, traffic=replace(view.traffic, requests=with_strike(view.traffic.requests, event, verb)))
+
+
 def _on_state_reported(view: ClusterView, event: reported_state.StateReported) -> ClusterView:
     """Store a node's state, and treat each change of its `suspects` as a `SuspicionChanged`."""
     if event.log is not None and event.node in view.nodes:
@@ -474,8 +488,8 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     traffic.MessagesLogged: _on_messages_logged,
     traffic.StderrLogged: _on_traffic_event,
     traffic.StdinWritten: _keep_state,
-    traffic.CrashObserved: _keep_state,
-    traffic.RequestsLogged: _keep_state,
+    traffic.CrashObserved: _on_crash_observed,
+    traffic.RequestsLogged: _on_requests_logged,
     traffic.InterceptionChanged: _on_traffic_event,
     traffic.RunChecked: _on_traffic_event,
     reported_state.StateReported: _on_state_reported,

@@ -21,7 +21,7 @@ from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
 from cluster.telemetry.servers import ServerInfo
-from cluster.telemetry.traffic import STDERR_CHARS_MAX, MessagesLogged, StderrLine
+from cluster.telemetry.traffic import STDERR_CHARS_MAX, MessagesLogged, RequestsLogged, StderrLine
 
 T = TypeVar("T")
 
@@ -54,6 +54,8 @@ class Redactor:
             case str():
                 return mask_sentence(value, self._secrets) if field in _TEXT_FIELDS else value
             case FaultBegan() | ScriptLine() | MessagesLogged():  # a server's packets are logged without their data
+                return value
+            case RequestsLogged():  # the decoders have masked them
                 return value
             case StderrLine(text=text):  # a mask can be longer than its secret, and readers reject an oversized event
                 return replace(value, text=mask_passwords(text, self._secrets)[: max(len(text), STDERR_CHARS_MAX)])

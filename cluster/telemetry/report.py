@@ -28,7 +28,7 @@ from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, list_line_notes, repetition_client_name
 from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.stalls import StallReport, StallSummary
-from cluster.telemetry.traffic import StderrLogged
+from cluster.telemetry.traffic import CrashObserved, StderrLogged
 from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.unchecked import find_unchecked
 from cluster.telemetry.verdict import RunVerdict
@@ -50,6 +50,7 @@ class FaultRecord(msgspec.Struct):
     began: e.FaultBegan
     ended_us: Micros | None = None
     target_ended_us: dict[NodeId, Micros] = {}  # for the targets that were restarted or resumed early
+    point: str = ""  # of an aimed fault
 
     def find_end_us(self, node: NodeId) -> Micros | None:
         return self.target_ended_us.get(node, self.ended_us)
@@ -155,6 +156,8 @@ class Reporter:
                 self.leaders.append(event)
             case e.FaultBegan():
                 self._record_fault(event)
+            case CrashObserved() if event.request and self.faults:  # it follows its `FaultBegan`
+                next(reversed(self.faults.values())).point = event.point
             case e.FaultEnded() if event.id in self.faults:
                 self.faults[event.id].ended_us = event.at_us
             case e.SuspicionChanged() if event.state is not None:

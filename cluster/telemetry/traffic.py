@@ -349,7 +349,8 @@ class InterceptionChanged(msgspec.Struct, frozen=True, array_like=True, tag="int
     """The rules that intercept messages have changed, or the lab has stopped at a message.
 
     Attributes:
-        rules: The text of each active `hold` (withhold messages) and `break` (stop at a message) command.
+        rules: The text of each active `hold` (withhold messages) and `break` (stop at a message) command. In an
+            application, the text of each aimed fault that is waiting for its request.
         stopped_at: The ID of the message at which the lab is stopped, or 0.
         stopped_by: The change of state at which the lab is stopped, such as "n1 reported term = 4", or "".
     """

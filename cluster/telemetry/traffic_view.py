@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.reported_state import ReportedState, StateReported, StateViolated
+from cluster.telemetry.request_groups import RequestGroups
 from cluster.telemetry.spreads import Spreads
 from cluster.telemetry.traffic import (
     HELD_MAX,
@@ -57,6 +58,7 @@ class TrafficView(msgspec.Struct, frozen=True):
         states: The state of each node that has reported any.
         state_violations: The proof of each violated check of those states.
         spreads: How the values of the `broadcast` workload reached the nodes.
+        requests: The decoded requests of an application.
     """
 
     phase: str = PHASE_STARTING
@@ -75,6 +77,7 @@ class TrafficView(msgspec.Struct, frozen=True):
     states: dict[NodeId, ReportedState] = {}
     state_violations: tuple[StateViolated, ...] = ()
     spreads: Spreads = Spreads()
+    requests: RequestGroups = RequestGroups()
 
 
 def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:

@@ -37,10 +37,10 @@ def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:
 def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
     """Return the modes for the kind of lab that `view` shows: built-in nodes, user-written nodes or real servers."""
     if view.servers:
-        from tui.modes.own.mode import ApplicationMode, MembersMode, ServersMode
+        from tui.modes.own.mode import ApplicationMode, MembersMode, ReplicatedApplicationMode, ServersMode
 
-        is_leaderless = view.is_application and not any(server.has_role for server in view.servers)
-        home = MembersMode() if view.has_members_probe else ApplicationMode() if is_leaderless else ServersMode()
+        application = ReplicatedApplicationMode if any(server.has_role for server in view.servers) else ApplicationMode
+        home = MembersMode() if view.has_members_probe else application() if view.is_application else ServersMode()
         # Servers have no message timeline.
         return ModeSet((home, *(mode for mode in extra if not isinstance(mode, DebuggerMode))))
     return load_user_node_modes(*extra) if view.has_user_nodes else load_modes(*extra)

@@ -11,7 +11,7 @@ from cluster.external.lab.idle_faults import CLIENT_ADVICE, suggest_client_fault
 from cluster.external.lab.missed_clients import MissedClients
 from cluster.telemetry.events import Event, FaultBegan, FaultPlanChanged
 from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.traffic import TrafficCounted
+from cluster.telemetry.traffic import InterceptionChanged, TrafficCounted
 from cluster.telemetry.view import ClusterView
 
 
@@ -22,6 +22,7 @@ class IdleServerFaults:
         self._faults: dict[int, FaultBegan] = {}
         self._on_links: set[int] = set()
         self._effective: set[int] = set()
+        self._aimed: set[str] = set()
         self._missed_clients = MissedClients()
 
     def record(self, event: Event) -> None:
@@ -29,6 +30,8 @@ class IdleServerFaults:
         match event:
             case FaultBegan():
                 self._faults.setdefault(event.id, event)
+            case InterceptionChanged():
+                self._aimed.update(event.rules)
             case FaultPlanChanged():
                 self._on_links.update(link.fault_id for link in event.plan.links)
             case TrafficCounted():
@@ -37,16 +40,21 @@ class IdleServerFaults:
 
     def needs_counters(self) -> bool:
         """Return whether newer traffic counters could change the descriptions."""
-        return bool(self._find()) or self._missed_clients.needs_counters()
+        return bool(self._find() or self._find_misses()) or self._missed_clients.needs_counters()
 
     def _find(self) -> list[FaultBegan]:
         faults = [fault for fault in self._faults.values() if fault.id in self._on_links]
         effective = {fault.text for fault in faults if fault.id in self._effective}
         return list({fault.text: fault for fault in faults if fault.text not in effective}.values())
 
+    def _find_misses(self) -> list[str]:
+        return sorted(self._aimed - {fault.requested_text for fault in self._faults.values()})
+
     def take_descriptions(self, view: ClusterView) -> tuple[list[str], list[str]]:
         """Describe the faults that affected no traffic, and those that seem to have missed the application."""
         idle = [_describe(fault, view) for fault in self._find()]
+        idle += [name_servers(view, f"'{text}' never struck: no request matched") for text in self._find_misses()]
+        self._aimed.clear()
         missed = [name_servers(view, text) for text in self._missed_clients.describe()]
         self._faults.clear()
         self._missed_clients.reset()

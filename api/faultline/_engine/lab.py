@@ -188,6 +188,8 @@ class EngineLab:
         try:
             client = self._client
             parsed = parse(command, client.view.dialect)
+            if isinstance(parsed, model.Aimable) and parsed.after:
+                raise UsageError(f"{command[:80]!r} begins only at its request: pass it to `lab.run` instead")
             if not isinstance(parsed, model.ExpiringCommand):
                 raise UsageError(f"{command[:80]!r} is not a fault that can be healed: pass it to `lab.run` instead")
             text = command

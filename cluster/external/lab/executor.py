@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Container
+from collections.abc import Awaitable, Container
+from contextlib import suppress
 from functools import partial
 
 from cluster.clock.monotonic import now_us
@@ -22,6 +23,7 @@ from cluster.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.traffic import PHASE_FINISHED, PHASE_FINISHING, PHASE_RUNNING, MessagesManipulated
+from cluster.text.phrases import format_count
 
 _DEFAULT_RATE = 20.0  # operations per second, if the `workload` command turns on a workload that has no rate
 
@@ -37,16 +39,13 @@ class UserNodeExecutor(CommandExecutor):
 
     def _dispatch(self, command: model.Command, issuer: str, text: str) -> ResponseOrPending:
         parsed: BaseCommand = command
-        if isinstance(parsed, model.Workload) and parsed.rate != 0 and not self._lab.options.workload:
-            raise UsageError(NO_WORKLOAD)
-        self._check_phase(parsed)
-        kind = kind_of(self._lab.options.servers)
-        if reason := kind.explain_impossible(parsed, self._lab.options.workload):
-            raise UsageError(reason)
+        self._check_possible(parsed)
         if isinstance(parsed, user_nodes.Finish):
             self._expectations.cancel_repeated()
             self._lab.finish()
             return "running final reads and checks"
+        if isinstance(parsed, model.Aimable) and parsed.after:
+            return self._await_armed(self._lab.aimed_faults.arm(parsed, issuer, text))
         if isinstance(parsed, model.Action):
             return self._run_action(parsed, issuer, text)
         if isinstance(parsed, user_nodes.Step):
@@ -57,8 +56,6 @@ class UserNodeExecutor(CommandExecutor):
         if isinstance(parsed, model.Put | model.Get):
             self._check_client_operation(parsed)
             return self._await_operation(self._send_to_router(parsed))
-        if isinstance(parsed, model.Expect) and parsed.condition in kind.unsupported_conditions:
-            raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
         if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
             self._lab.workload.rate = _DEFAULT_RATE
         if isinstance(parsed, model.Freeze | model.RunTo):
@@ -70,6 +67,29 @@ class UserNodeExecutor(CommandExecutor):
         response = super()._dispatch(command, issuer, text)
         healed = [fault.targets[0] for fault in actions if fault.id not in self._lab.fault_table]
         return self._await_undos(healed, response) if healed and isinstance(response, str) else response
+
+    def _check_possible(self, command: BaseCommand) -> None:
+        if isinstance(command, model.Workload) and command.rate != 0 and not self._lab.options.workload:
+            raise UsageError(NO_WORKLOAD)
+        self._check_phase(command)
+        kind = kind_of(self._lab.options.servers)
+        if reason := kind.explain_impossible(command, self._lab.options.workload):
+            raise UsageError(reason)
+        if isinstance(command, model.Expect) and command.condition in kind.unsupported_conditions:
+            raise UsageError(f"'{command.condition}' is supported only by the built-in nodes")
+
+    async def _await_armed(self, pending: Awaitable[Response]) -> str:
+        if not (response := await pending).is_ok:
+            raise CommandFailed(response.text)
+        return "armed for the next matching request"
+
+    def _repair(self, command: model.Repair, roster: Roster, issuer: str) -> str:
+        if command != model.Heal() or not (count := self._lab.aimed_faults.cancel()):
+            return super()._repair(command, roster, issuer)
+        cancelled = f"cancelled {format_count(count, 'waiting fault')}"
+        with suppress(AlreadySatisfied):
+            return f"{super()._repair(command, roster, issuer)}; {cancelled}"
+        return cancelled
 
     async def _await_undos(self, nodes: list[NodeId], response: str) -> str:
         await self._lab.actions.await_undos(nodes)

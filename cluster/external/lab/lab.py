@@ -19,6 +19,7 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.lab.actions import ActionLab
+from cluster.external.lab.aimed_faults import AimedFaults
 from cluster.external.lab.checkers import UserNodeCheckers
 from cluster.external.lab.crash_logs import (
     explain_startup_error,
@@ -145,6 +146,7 @@ class UserNodeLab(Lab):
             tasks.create_task,
         )
         self.actions = LiveActions(parts, self.fleet, self.launcher, self.clock)
+        self.aimed_faults = AimedFaults(self)
 
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> UserNodeCheckers:
         return UserNodeCheckers(self.options, self.event_hub.emit, record_history, self.clock)
@@ -275,6 +277,7 @@ class UserNodeLab(Lab):
             return
         self._enter_phase(traffic.PHASE_FINISHING)
         self._cancel_schedules()
+        self.aimed_faults.cancel()
         self.workload.set_rate(0)
         if self.fault_table.frozen or self.time.freezes_on_new_leader:
             self.time.resume()
@@ -311,7 +314,11 @@ class UserNodeLab(Lab):
     def _describe_omissions(self) -> list[str]:
         """Return a note for each log that the rate limits cut short in the recording."""
         view = self.event_hub.view.traffic
-        omitted = {"messages": view.messages_skipped, "stderr lines": view.stderr_skipped}
+        omitted = {
+            "messages": view.messages_skipped,
+            "requests": view.requests.skipped,
+            "stderr lines": view.stderr_skipped,
+        }
         return [
             f"the recording omits {count} {name} that exceeded the rate limit"
             for name, count in omitted.items()
@@ -514,6 +521,10 @@ class UserNodeLab(Lab):
                     self._mark_ready(event)
             case control.Problem():
                 self._handle_problem(report)
+            case control.FaultTriggered():
+                self.aimed_faults.strike(report)
+            case control.FaultMissed():
+                self.aimed_faults.record_miss(report)
             case control.DiskErrorBeforeExit():
                 self._disk_exits.errors[report.node] = report
             case control.BreakpointHit() if self.phase == traffic.PHASE_RUNNING and not self.is_shutting_down:

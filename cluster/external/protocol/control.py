@@ -156,6 +156,26 @@ class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request_id: int
 
 
+class ArmFault(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to watch for a write that matches `pattern`. `FaultTriggered` or `FaultMissed` follows the response."""
+
+    request_id: int
+    targets: tuple[NodeId, ...]
+    pattern: str
+    loses_response: bool
+
+
+class DisarmFaults(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A request to cancel every `ArmFault`."""
+
+
+class ReleaseResponses(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The pause or crash of a `FaultTriggered` is in effect, so its connection may continue."""
+
+    request_id: int
+    is_caller_dead: bool = False
+
+
 ToRouter = (
     AwaitCluster
     | SetPlan
@@ -167,6 +187,9 @@ ToRouter = (
     | AwaitQuiescence
     | DisksWiped
     | SetDiskFaults
+    | ArmFault
+    | DisarmFaults
+    | ReleaseResponses
 )
 
 # ---- router -> supervisor -------------------------------------------------------------------------------------------
@@ -233,6 +256,22 @@ class DiskErrorBeforeExit(msgspec.Struct, frozen=True, array_like=True, tag=True
     has_healed: bool = False
 
 
+class FaultTriggered(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """`node` has sent the write that an `ArmFault` waited for. `point` and `request` are those of `CrashObserved`."""
+
+    request_id: int
+    node: NodeId
+    point: str
+    request: int
+
+
+class FaultMissed(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """An `ArmFault` was cancelled before any write matched."""
+
+    request_id: int
+    reason: str
+
+
 class Telemetry(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """An event for the supervisor to emit."""
 
@@ -246,4 +285,6 @@ class Operations(msgspec.Struct, frozen=True, array_like=True, tag=True):
     latencies_us: list[Micros]
 
 
-FromRouter = Response | Problem | BreakpointHit | DiskErrorBeforeExit | Telemetry | Operations
+FromRouter = (
+    Response | Problem | BreakpointHit | DiskErrorBeforeExit | FaultTriggered | FaultMissed | Telemetry | Operations
+)

@@ -53,10 +53,14 @@ class Relay(ABC):
         """Forward data that was read from `end` to the opposite socket."""
         other = self.opposite(end)
         if end.to_opposite.is_transparent and other.is_writable:
-            other.write(data)
+            self.deliver(other, data)
         else:
             end.to_opposite.put(data, self.now_us())
             self.pump()
+
+    def deliver(self, end: RelayEnd, data: bytes) -> None:
+        """Write data that is due to `end`. An override may reset the relay instead."""
+        end.write(data)
 
     def on_eof(self, end: RelayEnd) -> bool:
         """Handle EOF on `end`. Return whether its socket stays open for writing."""
@@ -140,7 +144,9 @@ class RelayEnd(asyncio.Protocol):
             return
         now_us = self._relay.now_us
         if chunks := self._from_opposite.take(now_us()):
-            self._transport.write(b"".join(chunks))
+            self._relay.deliver(self, b"".join(chunks))
+        if self._is_aborted:
+            return
         if self._from_opposite.finished:
             self._relay.propagate_close(self)
         elif (due_us := self._from_opposite.next_due_us) is not None:

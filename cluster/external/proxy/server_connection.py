@@ -84,6 +84,10 @@ class ServerConnection(Relay):
     def _link_from(self, end: RelayEnd) -> Link:
         return self.forward if end is self.caller_end else self.backward
 
+    def _find_fault(self, end: RelayEnd) -> LinkFault:
+        """Return the fault for the queue of the data that is read from `end`."""
+        return self._link_from(end).fault
+
     def reassign_links(self, links: tuple[Link, Link]) -> None:
         """Switch to the links of another caller, because the connection was first attributed to the wrong process."""
         self.forward.counters.connections -= 1
@@ -115,7 +119,7 @@ class ServerConnection(Relay):
             }
             if link.fault.cut and not queue.cut and queue.waiting_bytes:
                 link.count_blocked(held_bytes=queue.waiting_bytes)
-            queue.set_fault(link.fault, link.throttle)
+            queue.set_fault(self._find_fault(end), link.throttle)
             queue.on_effects = link.count_effects
             queue.limit_delays(self.now_us() + link.fault.delay_us + link.fault.jitter_us)
         if self._dialing is None and not self._may_be_partitioned():

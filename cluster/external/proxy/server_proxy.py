@@ -20,6 +20,7 @@ import asyncio
 import socket
 from collections import Counter
 from collections.abc import Callable, Iterable
+from functools import partial
 from operator import attrgetter
 
 from cluster.clock import monotonic
@@ -30,6 +31,7 @@ from cluster.external.proxy.front_end import HOST, FrontEnd, Refusal
 from cluster.external.proxy.links import Link, LinkCounters, LinkTable
 from cluster.external.proxy.listener import Listener
 from cluster.external.proxy.owners import NonNodeOwner, find_owner, find_udp_owner
+from cluster.external.proxy.request_tap import DecodedConnection, RequestTap
 from cluster.external.proxy.routes import Entrance, Network, Route, list_entrances
 from cluster.external.proxy.server_connection import ServerConnection
 from cluster.faults.plan import LinkFault
@@ -51,6 +53,7 @@ class ServerProxy:
         rng: The random source for latency jitter, and for faults on a percentage of the connections.
         allow_other_users: Treat the processes of every local user as clients.
         private_networks: The network of each server that has one.
+        tap: Set it to decode the connections.
 
     Attributes:
         refusals: The number of refused connections, by reason.
@@ -64,7 +67,9 @@ class ServerProxy:
         *,
         allow_other_users: bool = False,
         private_networks: Iterable[Network] = (),
+        tap: RequestTap | None = None,
     ) -> None:
+        self._tap = tap
         self.refusals: Counter[Refusal] = Counter()
         self._front_end = FrontEnd[ServerConnection](tasks, CONNECTIONS_MAX, self._count_refusal)
         self._rng = rng
@@ -237,7 +242,9 @@ class ServerProxy:
         self._limit_held_retries(links[0])
         if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX and not self._evict_abandoned(links[0]):
             return Refusal.CONNECTION_LIMIT
-        return ServerConnection(
+        # Probes and the workload use the direct entrances.
+        create = partial(DecodedConnection, self._tap) if self._tap and not entrance.is_direct else ServerConnection
+        return create(
             table,
             links,
             entrance,

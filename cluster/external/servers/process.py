@@ -22,6 +22,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.external.protocol import control
 from cluster.external.proxy.datagrams import FLOWS_MAX
 from cluster.external.proxy.front_end import Refusal
+from cluster.external.proxy.request_tap import RequestTap
 from cluster.external.proxy.routes import Network, Route
 from cluster.external.proxy.server_proxy import CONNECTIONS_MAX, ServerProxy
 from cluster.external.router.invariant_files import load_invariants
@@ -87,12 +88,15 @@ class ServerRouter:
         self._tasks = tasks = router.tasks
         self._clock = clock = router.clock
         self._outbox = outbox = router.outbox
-        assert spec.options.servers is not None
+        file = spec.options.servers
+        assert file is not None
+        self._tap = RequestTap(self._send_now, keeps_values=file.keeps_request_values, passwords=spec.servers[0].masked)
         self._proxy = ServerProxy(
             tasks,
             router.create_rng("network"),
-            allow_other_users=spec.options.servers.allow_other_users,
-            private_networks=self._connect_to_keeper() if spec.options.servers.needs_namespaces else (),
+            allow_other_users=file.allow_other_users,
+            private_networks=self._connect_to_keeper() if file.needs_namespaces else (),
+            tap=self._tap if file.is_application else None,
         )
         self._cluster = ServerCluster(
             spec,
@@ -121,6 +125,10 @@ class ServerRouter:
         for server in spec.servers:
             if server.is_attached:
                 self._cluster.monitor(server.node, epoch=0, pid=0, on_ready=self._proxy.open_ready_ports)
+
+    def _send_now(self, report: control.FromRouter) -> None:
+        self._outbox.send(report)
+        self._router.wake()
 
     def _connect_to_keeper(self) -> list[Network]:
         """Return the servers' private networks, and end the router if the keeper exits."""
@@ -166,6 +174,7 @@ class ServerRouter:
     def tick(self) -> None:
         self._workload.check_deadlines()
         self._cluster.states.tick()
+        self._tap.report()
         for disk in self._disks.values():
             disk.tick()
         for refusal, text in _REFUSAL_TEXTS.items():
@@ -181,12 +190,13 @@ class ServerRouter:
         errors = self._workload.gateway.describe_errors()  # only those of the workload
         self._bypasses.report_unused_proxies()
         self._check_undeclared_ports()
+        self._tap.report()
+        self._tap.logs_clients = False
         await self._cluster.finish(self._router.pids)
         self._router.report_traffic()
         self._outbox.flush_problems(force=True)
         notes = filter(None, (self._cluster.exceptions.describe(), errors))
-        self._outbox.send(control.Response(request_id, text="\n".join(" ".join(note.split()) for note in notes)))
-        self._router.wake()
+        self._send_now(control.Response(request_id, text="\n".join(" ".join(note.split()) for note in notes)))
 
     def close(self) -> None:
         self._cluster.close()
@@ -213,6 +223,8 @@ class ServerRouter:
                 self._run_command(request_id, parse(text, USER_NODE_LAB))
             case control.AwaitCluster(request_id=request_id):
                 self._tasks.create_task(self._await_cluster(request_id))
+            case _:
+                self._tap.handle_control(message)
 
     def _set_plan(self, plan: FaultPlan, links: tuple[LinkFault, ...]) -> None:
         self._proxy.set_faults(links)
@@ -236,8 +248,9 @@ class ServerRouter:
         for node, pid in list(self._router.pids.items()):  # a server may open more ports after it has become ready
             await self._cluster.monitors[node].check_listeners(pid)
         self._router.report_traffic()
-        self._outbox.send(control.Response(request_id))
-        self._router.wake()
+        self._tap.report()
+        self._tap.logs_clients = True
+        self._send_now(control.Response(request_id))
 
     # ---- servers and adapters ---------------------------------------------------------------------------------------
 

@@ -80,7 +80,9 @@ def _on_tuning(event: events.TuningChanged, before: ClusterView, view: ClusterVi
 
 def _on_command(event: events.CommandDone, before: ClusterView, view: ClusterView) -> Story:
     verb = find_leading_verb(event.text)
-    is_omitted = event.fault or (verb is not None and verb.verb in _REPORTED_VERBS | _VIEWING_VERBS)
+    is_omitted = event.fault or (
+        verb is not None and (verb.can_be_aimed or verb.verb in _REPORTED_VERBS | _VIEWING_VERBS)
+    )
     if event.ok and (is_omitted or event.result.outcome is not CommandOutcome.DONE):
         return view.story
     kind = ActionKind.COMMAND if event.ok else ActionKind.FAILED_COMMAND

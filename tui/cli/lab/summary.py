@@ -215,6 +215,11 @@ def fault_rows(reporter: Reporter) -> list[Row]:
 
 def _format_fault(reporter: Reporter, fault: FaultRecord) -> str:
     start = f"{display_command(fault.began.text)}, from {format_time(reporter, fault.began.at_us)}"
+    if fault.point:
+        if not fault.began.until_us:  # a lost response
+            start = f"{fault.began.kind} {fault.began.targets[0]}, at {format_time(reporter, fault.began.at_us)}"
+            return f"{start}, {fault.point}"
+        return f"{start} {_format_fault_end(reporter.to_ms(fault.ended_us))}, {fault.point}"
     nodes_by_end: dict[str, list[str]] = {}
     for node in fault.began.targets:
         nodes_by_end.setdefault(_format_fault_end(reporter.to_ms(fault.find_end_us(node))), []).append(node)

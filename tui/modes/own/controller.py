@@ -29,7 +29,7 @@ from tui.modes.lab.reducer import LogGroupSelected
 from tui.modes.lab.state import LabState
 from tui.modes.own.keys import NEEDS_BY_KEY, list_hidden_actions
 from tui.modes.own.node_states import with_node_states
-from tui.modes.own.panes import checker, inspector, links, spread, stderr, suspicion
+from tui.modes.own.panes import checker, inspector, links, requests, spread, stderr, suspicion
 from tui.modes.own.panes.topology import UserNodeSceneBuilder
 from tui.modes.own.preceding import choose_line
 from tui.modes.own.server_names import with_server_names
@@ -39,7 +39,7 @@ from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, QuitNotice
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
-from tui.state import Prompt, UiState
+from tui.state import PreviewLine, Prompt, UiState
 from tui.widgets.drawing.spans import text_of
 
 FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload stops, and the final checks run."
@@ -48,7 +48,14 @@ FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload st
 _DISCONNECT_COMMAND_BY_ACTION = {"create-partition": "partition", "reject": "reject"}
 # The number of voters needed to partition off a minority. With fewer, the default partition isolates the leader.
 _VOTERS_FOR_MINORITY = 3
-_COPY_RENDERER_BY_PANE = {"links": links.rows, "checker": checker.rows, "wave": spread.rows, "phi": suspicion.rows}
+_COPY_RENDERER_BY_PANE = {
+    "links": links.rows,
+    "requests": requests.rows,
+    "checker": checker.rows,
+    "wave": spread.rows,
+    "phi": suspicion.rows,
+}
+_CONSENSUS_WORDS = {"to", "leader", "followers", "minority", "majority"}
 _EVENT_PANES = ("story", "events", "journal", "faultlist")
 
 
@@ -287,3 +294,16 @@ class ServersController(UserNodeController):
         view = self._store.view
         selected = target_nodes(view, self._store.ui)
         return ",".join(filter(None, (each.faultable_address for each in view.servers if each.node in selected)))
+
+
+class ApplicationController(ServersController):
+    """Keeps leaders and majorities out of the prompts."""
+
+    debugger_query_hint = "The :why command is not available for servers."
+
+    def complete_command(self, text: str) -> list[str]:
+        return [line for line in super().complete_command(text) if line.split()[-1] not in _CONSENSUS_WORDS]
+
+    def usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
+        lines = super().usage_hints(text)
+        return tuple(line._replace(text=line.text.replace("[no] leader|writes", "T up")) for line in lines)

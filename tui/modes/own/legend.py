@@ -169,6 +169,12 @@ def application_legend(ui: UiState) -> Legend:
             node_symbol("starting", "starting, or a driver that is waiting or has finished"),
             *(each for each in sections["Servers"] if each.glyph in ("▸ •", "A B", "id")),
         ]
+        sections["Requests"] = [
+            Symbol("×12", "dim", "requests that differ only in their values; the row shows the latest", "x12"),
+            Symbol("lost", "warn", "requests whose connection ended without a response"),
+            Symbol("…", "warn", "a request that waits for its response, or a fault for its request", "..."),
+            Symbol("✗", "bad", "the request at which a fault struck", "x"),
+        ]
         sections["Picture"] = [each for each in PICTURE_SYMBOLS if each.glyph in ("▶ ◀", "╌╌▼", "╌╌✗", "→ ← ↔", "├ └")]
     return {**sections, "Summary bar": _SUMMARY_SYMBOLS[-1:]}
 

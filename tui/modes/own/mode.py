@@ -24,7 +24,7 @@ from tui.state import UiState
 if TYPE_CHECKING:
     from cluster.causes.debugger import WriteFile
     from tui.modes.debugger.target import DebugTarget
-    from tui.modes.own.controller import ServersController, UserNodeController
+    from tui.modes.own.controller import ApplicationController, ServersController, UserNodeController
     from tui.modes.own.picture import UserNodePictureController
     from tui.modes.own.timeline.controller import ProgramDebuggerController, UserNodeTimelineController
 
@@ -54,6 +54,7 @@ class UserNodeMode(LabMode):
         "pulse": "tui.modes.own.panes.pulse",
         "raft_logs": "tui.modes.own.panes.raft_logs",
         "raftnarrator": "tui.modes.own.panes.raft_narration",
+        "requests": "tui.modes.own.panes.requests",
         "stderr": "tui.modes.own.panes.stderr",
         "topology": "tui.modes.own.panes.topology",
         "wave": "tui.modes.own.panes.spread",
@@ -97,11 +98,23 @@ class ServersMode(UserNodeMode):
         return ServersController(context)
 
 
-class ApplicationMode(ServersMode):
-    """Omits everything about leaders, for a server file that has drivers or checks, and no role probe."""
+class ReplicatedApplicationMode(ServersMode):
+    """Adds the requests, for a server file that has drivers or checks."""
 
-    screens = {name: screen for name, screen in ServersMode.screens.items() if name != "raft"}
+    screens = {**ServersMode.screens, "live": "tui.modes.own.screens.servers:ApplicationLiveScreen"}
+
+
+class ApplicationMode(ReplicatedApplicationMode):
+    """Omits everything about leaders, for an application without a role probe."""
+
+    screens = {name: screen for name, screen in ReplicatedApplicationMode.screens.items() if name != "raft"}
     actions = keys.APPLICATION_ACTIONS
+    verbs = tuple(verb for verb in SERVER_VERBS if verb.verb != "to")
+
+    def create_controller(self, context: Context) -> ApplicationController:
+        from tui.modes.own.controller import ApplicationController
+
+        return ApplicationController(context)
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import application_legend

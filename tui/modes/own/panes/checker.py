@@ -75,7 +75,8 @@ def _operation_rows(view: ClusterView, width: int) -> Iterator[Row]:
     facts = {}
     ops = view.ops
     if view.lab is not None and view.lab.checks and not view.lab.workload:
-        facts["requests"] = f"{format_number(counts.answered)} answered"
+        if not view.traffic.requests.groups:  # otherwise the REQUESTS pane has the counts
+            facts["requests"] = f"{format_number(counts.answered)} answered"
     elif view.lab is not None and not view.lab.workload:
         facts["workload"] = "none"
     elif ops is not None:

@@ -149,6 +149,13 @@ def _narrate_active_fault(view: ClusterView) -> Narration | None:
     return Narration(text, "warn", "Press H to heal, or 4 to trace the messages.")
 
 
+def _narrate_waiting_fault(view: ClusterView) -> Narration | None:
+    if not (view.servers and view.traffic.interception.rules):
+        return None
+    text = f"Waiting for a matching request: {display_command(view.traffic.interception.rules[-1])}"
+    return Narration(text, "accent", "Press H to cancel.")
+
+
 def _describe_roles(view: ClusterView) -> str:
     if not any(server.has_role for server in view.servers):
         leader = find_leader(view)
@@ -166,6 +173,16 @@ def _describe_roles(view: ClusterView) -> str:
     return f"{text} Unresponsive: {join_names(unresponsive)}." if unresponsive else text
 
 
+def _suggest_aimed_fault(view: ClusterView) -> str:
+    """Return a command that loses the response to a driver's most frequent request, or ""."""
+    drivers = {server.node for server in view.servers if server.is_driver}
+    groups = [group for group in view.traffic.requests.groups.values() if group.newest.source in drivers]
+    if not groups:
+        return ""
+    request = max(groups, key=lambda group: group.count).newest
+    return f"lose-response {view.name_of(request.source)} after {' '.join(request.shape.split()[:3])}"
+
+
 def _narrate_normal_operation(view: ClusterView) -> Narration:
     text = f"No active faults.{_describe_roles(view)}"
     has_workload = view.lab is not None and bool(view.lab.workload)
@@ -177,6 +194,8 @@ def _narrate_normal_operation(view: ClusterView) -> Narration:
     style = "warn" if view.servers and names_in_state(view, "stale", UNRESPONSIVE) else "good"
     if view.faults_total:
         return Narration(text, style, "Press C to run the final checks, or inject another fault.")
+    if example := _suggest_aimed_fault(view):
+        return Narration(text, style, f"Try :{example}")
     if len(view.servers) == 1 and view.servers[0].client_proxy_address:
         server = view.servers[0]
         text = f"{text} Connect your application to {server.client_proxy_address}."
@@ -199,5 +218,6 @@ _RULES: tuple[Callable[[ClusterView], Narration | None], ...] = (
     _narrate_down_nodes,
     _narrate_unread_input,
     _narrate_active_fault,
+    _narrate_waiting_fault,
     _narrate_normal_operation,
 )

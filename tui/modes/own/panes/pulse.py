@@ -17,13 +17,15 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.lab is None:
         return []
     answers = [*describe_cluster(view, build_overview(view, ui)), _describe_safety(view)]
-    if view.lab.checks:
+    if view.lab.checks and not view.traffic.requests.groups:  # otherwise the REQUESTS pane has the counts
         answered = view.traffic.counts.answered
         answers.insert(-1, Label((f"{count(answered, 'request')} answered", f"{answered} answered"), "text"))
     rules = view.traffic.interception.rules
     if held := len(view.traffic.held):
         text = f"‖ {count(held, 'message')} held"
         answers.append(Label((", ".join((text, *rules)), text, f"‖ {held} held"), "accent"))
+    elif rules and view.servers:
+        answers.append(Label((f"{count(len(rules), 'fault')} waiting", f"{len(rules)} waiting"), "accent"))
     elif rules:
         answers.append(Label((", ".join(rules), count(len(rules), "rule")), "accent"))
     return render_answers(answers, ui, width, height)

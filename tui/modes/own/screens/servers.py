@@ -21,6 +21,7 @@ from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.screens.live import EVENT_PANES, PICTURE_PANE
 from tui.modes.lab.state import LabState
+from tui.modes.own.panes import requests
 from tui.modes.own.preceding import list_explainable_lines, render_preceding
 from tui.modes.own.screens.live import UserNodeLiveScreen
 from tui.modes.own.screens.protocols import UserNodeRaftScreen
@@ -34,6 +35,7 @@ from tui.widgets.themes import ThemeStyles
 
 _SUSPICION_PANE = Pane("phi", "SUSPICION  rows: observers")
 _SINGLE_SERVER_LINKS_HEIGHT = 4  # the title, the heading, the server and its clients
+_APPLICATION_PICTURE_HEIGHT = 12  # its cards have little to show
 
 
 class _ServerNamesScreen(LabScreen):
@@ -83,6 +85,23 @@ class ServersLiveScreen(UserNodeLiveScreen, _ServerNamesScreen):
         if pane == "nodes" and self.focused_pane(self._ui) in (PICTURE_PANE.name, "nodes"):
             return (("  y ", "key"), ("copy address", "dim"))
         return super().title_suffix(pane, view, max_width)
+
+
+class ApplicationLiveScreen(ServersLiveScreen):
+    PANES = (PICTURE_PANE, Pane("requests", "REQUESTS"), *ServersLiveScreen.PANES[1:])
+    PICTURE_HEIGHT = 30  # with the requests
+
+    def arrange_first_page(self, view: ClusterView, body: Region, log: str, tables: list[str]) -> dict[str, Region]:
+        """Give the lower part of the picture's region to the requests."""
+        regions = UserNodeLiveScreen.arrange_first_page(self, view, body, log, tables[1:])
+        picture = regions[PICTURE_PANE.name]
+        height = min(_APPLICATION_PICTURE_HEIGHT, picture.height // 2)
+        regions[PICTURE_PANE.name], regions["requests"] = picture.split_horizontal(height)
+        return regions
+
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
+        assert isinstance(view, ClusterView)
+        return requests.title_suffix(view) if pane == "requests" else super().title_suffix(pane, view, max_width)
 
 
 class MembersLiveScreen(ServersLiveScreen):

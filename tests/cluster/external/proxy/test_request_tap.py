@@ -1,0 +1,35 @@
+"""Which of an application's requests are reported in real time."""
+
+from __future__ import annotations
+
+from cluster.external.proxy import request_tap
+from cluster.telemetry.traffic import ALL_CLIENTS
+
+
+def open_tap(monkeypatch):
+    monkeypatch.setattr(request_tap, "now_us", lambda: 1)
+    reports = []
+    return request_tap.RequestTap(reports.append, keeps_values=True, passwords=()), reports
+
+
+def test_rate_limit_spares_other_shapes_outcomes_and_struck_requests(monkeypatch):
+    tap, reports = open_tap(monkeypatch)
+    reader = tap.log.open("n2", "n1")
+    reader.read_sent(b"GET /poll HTTP/1.1\r\n\r\n" * (request_tap.SHAPE_REQUESTS_PER_S_MAX + 5), 1)
+    reader.read_sent(b"GET /pay HTTP/1.1\r\n\r\n", 1)
+    tap.report()
+    assert (reports[0].event.skipped, reports[0].event.records[-1].text) == (5, "GET /pay")
+    reader.read_received(b"HTTP/1.1 204 OK\r\n\r\n", 2)
+    write = reader.read_sent(b"GET /poll HTTP/1.1\r\n\r\n", 2)
+    tap.report(has_struck=True)
+    assert [record.id for record in reports[1].event.records] == [1, write.request]
+
+
+def test_setup_steps_and_checks_are_not_reported(monkeypatch):
+    tap, reports = open_tap(monkeypatch)
+    reader = tap.log.open(ALL_CLIENTS, "n1")
+    for path in ("setup", "work", "check"):
+        tap.logs_clients = path == "work"
+        reader.read_sent(f"GET /{path} HTTP/1.1\r\n\r\n".encode(), 1)
+        tap.report()
+    assert [(each.event.records[0].text, each.event.skipped) for each in reports] == [("GET /work", 0)]
