@@ -419,7 +419,7 @@ def _on_requests_logged(view: ClusterView, event: traffic.RequestsLogged) -> Clu
 def _on_crash_observed(view: ClusterView, event: traffic.CrashObserved) -> ClusterView:
     if not event.request:
         return view
-    faults = (each.fault for each in (*view.faults.values(), *reversed(view.past_faults)))
+    faults = [each.fault for each in view.faults.values()] + [each.fault for each in view.past_faults]
     verb = next((each.kind for each in faults if each.at_us == event.at_us and event.node in each.targets), "")
     return replace(view, traffic=replace(view.traffic, requests=with_strike(view.traffic.requests, event, verb)))
 

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from cluster.commands import Roster, complete, parse
 from cluster.commands.dialect import Dialect
+from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.session.live import LiveSession
@@ -506,6 +507,9 @@ class LabController(Controller):
         """Return the cluster commands that complete `text`. A read-only client gets none."""
         return complete(text, self._roster, self._dialect) if not self._store.ui.observer else []
 
+    def format_usage(self, verb: Verb) -> str:
+        return verb.usage
+
     def usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
         """Return the completions, usage and predicted effect of a partly typed command."""
         if self._store.ui.observer:
@@ -519,7 +523,7 @@ class LabController(Controller):
         verb = find_verb(text, dialect)
         if verb is None:
             return lines
-        lines += hints(f"{verb.usage} — {verb.help}")
+        lines += hints(f"{self.format_usage(verb)} — {verb.help}")
         try:
             sentence = predict_consequence(parse(text, dialect), roster, dialect)
             if sentence:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from cluster.commands import Roster, resolve
 from cluster.commands.targets import CLIENT
+from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import Event
@@ -39,7 +40,7 @@ from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, QuitNotice
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
-from tui.state import PreviewLine, Prompt, UiState
+from tui.state import Prompt, UiState
 from tui.widgets.drawing.spans import text_of
 
 FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload stops, and the final checks run."
@@ -304,6 +305,5 @@ class ApplicationController(ServersController):
     def complete_command(self, text: str) -> list[str]:
         return [line for line in super().complete_command(text) if line.split()[-1] not in _CONSENSUS_WORDS]
 
-    def usage_hints(self, text: str) -> tuple[PreviewLine, ...]:
-        lines = super().usage_hints(text)
-        return tuple(line._replace(text=line.text.replace("[no] leader|writes", "T up")) for line in lines)
+    def format_usage(self, verb: Verb) -> str:
+        return "expect T [not] up|paused|down within 2s|for 5s" if verb.verb == "expect" else verb.usage
