@@ -134,7 +134,8 @@ class _OutlineBuilder:
             and at_us - self._open_chapters[-1].at_us <= _EFFECT_DELAY_US
         ):
             self._open_chapters[-1].events_to_replay = event_index + 1
-        self._update_leader_spans(event_index, at_us)
+        if not self._view.is_application or any(server.has_role for server in self._view.servers):
+            self._update_leader_spans(event_index, at_us)
 
     def finish(self) -> Outline:
         if not self._view.closed:

@@ -44,5 +44,5 @@ def test_polling_takes_one_row_and_failures_stay_visible():
 def test_help_mentions_no_leader_and_no_rumor():
     modes = load_modes_for(sample_application())
     texts = [entry.label + entry.text for query in ("", "e") for entry in help_entries(modes, UI, query)]
-    texts.append(repr(modes.current(UI).help(UI).legend))
+    texts.append(repr(modes.current(UI).help(replace(UI, mode="REPLAY")).legend))
     assert [text for text in texts if re.search(r"leader|rumor|majority", text)] == []
