@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from cluster.commands import Roster, resolve
 from cluster.commands.targets import CLIENT
+from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import Event
@@ -29,7 +30,7 @@ from tui.modes.lab.reducer import LogGroupSelected
 from tui.modes.lab.state import LabState
 from tui.modes.own.keys import NEEDS_BY_KEY, list_hidden_actions
 from tui.modes.own.node_states import with_node_states
-from tui.modes.own.panes import checker, inspector, links, spread, stderr, suspicion
+from tui.modes.own.panes import checker, inspector, links, requests, spread, stderr, suspicion
 from tui.modes.own.panes.topology import UserNodeSceneBuilder
 from tui.modes.own.preceding import choose_line
 from tui.modes.own.server_names import with_server_names
@@ -48,7 +49,14 @@ FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload st
 _DISCONNECT_COMMAND_BY_ACTION = {"create-partition": "partition", "reject": "reject"}
 # The number of voters needed to partition off a minority. With fewer, the default partition isolates the leader.
 _VOTERS_FOR_MINORITY = 3
-_COPY_RENDERER_BY_PANE = {"links": links.rows, "checker": checker.rows, "wave": spread.rows, "phi": suspicion.rows}
+_COPY_RENDERER_BY_PANE = {
+    "links": links.rows,
+    "requests": requests.rows,
+    "checker": checker.rows,
+    "wave": spread.rows,
+    "phi": suspicion.rows,
+}
+_CONSENSUS_WORDS = {"to", "leader", "followers", "minority", "majority"}
 _EVENT_PANES = ("story", "events", "journal", "faultlist")
 
 
@@ -287,3 +295,15 @@ class ServersController(UserNodeController):
         view = self._store.view
         selected = target_nodes(view, self._store.ui)
         return ",".join(filter(None, (each.faultable_address for each in view.servers if each.node in selected)))
+
+
+class ApplicationController(ServersController):
+    """Keeps leaders and majorities out of the prompts."""
+
+    debugger_query_hint = "The :why command is not available for servers."
+
+    def complete_command(self, text: str) -> list[str]:
+        return [line for line in super().complete_command(text) if line.split()[-1] not in _CONSENSUS_WORDS]
+
+    def format_usage(self, verb: Verb) -> str:
+        return "expect T [not] up|paused|down within 2s|for 5s" if verb.verb == "expect" else verb.usage
