@@ -92,12 +92,19 @@ class CheckObserver:
         return
 
 
-def check_file(path: str, options: CheckOptions, observer: CheckObserver) -> RegisterReport | WorkloadReport:
-    """Check the history in a file, or on standard input if `path` is "-". Raise `UsageError` if it is malformed."""
+def check_file(
+    path: str, options: CheckOptions, observer: CheckObserver, data: bytes | None = None
+) -> RegisterReport | WorkloadReport:
+    """Check the history in a file, or on standard input if `path` is "-". Raise `UsageError` if it is malformed.
+
+    Pass `data` if the pipe has already been read.
+    """
     started_s = time.perf_counter()
     with translate_errors(source_name(path)):
         with observer.loading():
-            history = open_history_file(path, options.format, observer.warn, names_servers=options.names_servers)
+            history = open_history_file(
+                path, options.format, observer.warn, names_servers=options.names_servers, data=data
+            )
         return _check(history, options, observer, started_s)
 
 

@@ -62,7 +62,7 @@ def source_name(path: str) -> str:
 
 
 def open_history_file(
-    path: str, format_name: str, warn: Callable[[str], None], *, names_servers: bool = False
+    path: str, format_name: str, warn: Callable[[str], None], *, names_servers: bool = False, data: bytes | None = None
 ) -> OpenHistory:
     """Open a history file or a recording, or standard input if `path` is "-".
 
@@ -75,7 +75,7 @@ def open_history_file(
         skipped = SkipReasons()
         entries, recorded_workload = _read_recording(path, skipped, warn, names_servers=names_servers)
         return OpenHistory(path, entries, skipped, recorded_workload, parser=entries)
-    data = read_input(path, HISTORY_BYTES_MAX, LineLimits().check)
+    data = read_input(path, HISTORY_BYTES_MAX, LineLimits().check, data)
     if data.startswith(RECORDING_MAGIC):
         if path == "-" or not Path(path).is_file():
             raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")

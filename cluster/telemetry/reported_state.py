@@ -33,6 +33,8 @@ FACTS_MAX: Final = 12
 STATES_MERGED: Final = "older changes of state are merged to fit the recording; to see each one, add the program"
 # A server's own ID. It enables stricter rules, so it needs a name that no program uses for a field of its own.
 ID_FIELD: Final = "faultline_id"
+# The roles of the nodes that one process runs. Its own role then only shows whether any of them leads.
+HOSTED_FIELD: Final = "hosted_nodes"
 ROLE_SYNONYMS: Final = {
     **dict.fromkeys(("primary", "master", "leading", "l"), "leader"),
     **dict.fromkeys(("secondary", "backup", "replica", "standby", "slave", "following", "f"), "follower"),

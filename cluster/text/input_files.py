@@ -78,24 +78,27 @@ def starts_with(path: Path | str, prefix: bytes) -> bool:
         return False
 
 
-def read_input(path: str, bytes_max: int, inspect: ChunkInspector | None = None) -> bytes:
+def stream_input(path: str, file_bytes_max: int) -> Iterator[bytes]:
+    """Yield the chunks of a file, a pipe or standard input ("-"). Raise `UsageError` if it is unreadable."""
+    try:
+        yield from _read_chunks(sys.stdin.buffer) if path == "-" else _read_path(path, file_bytes_max)
+    except RejectedFile:
+        raise
+    except OSError as error:
+        raise UsageError(f"cannot read {input_name(path)}: {error.strerror}") from None
+
+
+def read_input(path: str, bytes_max: int, inspect: ChunkInspector | None = None, data: bytes | None = None) -> bytes:
     """Read a file, a pipe or standard input ("-"), and decompress gzip data.
 
     Raise `UsageError`, with the input's name, if the input is unreadable, damaged or larger than `bytes_max`.
 
     `inspect` receives the content in chunks, and may raise to reject the input before all of it is decompressed.
+    Pass `data` if the pipe has already been read.
     """
     name = input_name(path)
-    try:
-        data = (
-            _join_within_limit(_read_chunks(sys.stdin.buffer), name, bytes_max)
-            if path == "-"
-            else _read_path(path, bytes_max)
-        )
-    except RejectedFile:
-        raise
-    except OSError as error:
-        raise UsageError(f"cannot read {name}: {error.strerror}") from None
+    if data is None:
+        data = _join_within_limit(stream_input(path, bytes_max), name, bytes_max)
     if inspect is not None and not data.startswith(GZIP_MAGIC):
         for start in range(0, len(data), _CHUNK_BYTES):
             inspect(data[start : start + _CHUNK_BYTES])
@@ -156,7 +159,7 @@ def _check_regular_file(name: str, status: os.stat_result, bytes_max: int) -> No
         raise build_size_error(name, bytes_max)
 
 
-def _read_path(path: str, bytes_max: int) -> bytes:
+def _read_path(path: str, bytes_max: int) -> Iterator[bytes]:
     with open(path, "rb", opener=_open_nonblocking) as file:
         status = os.fstat(file.fileno())
         first = b""
@@ -165,7 +168,7 @@ def _read_path(path: str, bytes_max: int) -> bytes:
         elif not (file.isatty() or stat.S_ISSOCK(status.st_mode) or os.path.samestat(status, os.stat(os.devnull))):
             _check_regular_file(path, status, bytes_max)
         os.set_blocking(file.fileno(), True)
-        return _join_within_limit(chain([first], _read_chunks(file)), path, bytes_max)
+        yield from chain([first], _read_chunks(file))
 
 
 def _await_writer(descriptor: int, name: str) -> bytes:

@@ -31,8 +31,10 @@ class ReportStyle:
             if (columns := os.get_terminal_size(stream.fileno()).columns) >= _COLUMNS_MIN:
                 self._width = columns
 
-    def format_story(self, story: FailureStory) -> list[str]:
-        return format_story(story, self._width, lambda text, part: self._paint(text, _STORY_COLORS.get(part, "")))
+    def format_story(self, story: FailureStory, heading: str = "VIOLATION") -> list[str]:
+        return format_story(
+            story, self._width, lambda text, part: self._paint(text, _STORY_COLORS.get(part, "")), heading
+        )
 
     def format_rows(self, rows: Iterable[Row]) -> list[str]:
         lines = []

@@ -53,7 +53,7 @@ from cluster.commands import display_command
 from cluster.commands.state_conditions import UNKNOWN, FieldValue
 from cluster.core.types import MS, NodeId
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.traffic import DISK_TAG, Alteration
+from cluster.telemetry.traffic import ALL_CLIENTS, DISK_TAG, Alteration
 from cluster.telemetry.turns import Turn
 from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls
@@ -115,6 +115,8 @@ def _render_state_input(input: StateInput, node: NodeId) -> str:
 
 @format_input.register
 def _render_note(input: NoteInput, node: NodeId) -> str:
+    if input.source == "log" and node == ALL_CLIENTS:  # a line of a log in which all nodes write
+        return f"“{input.text}”"
     if input.source == "log" and input.text.startswith(DISK_TAG):  # the simulator's words, not the server's
         return node + input.text.removeprefix(DISK_TAG)
     return {"log": f"{node} logs “{input.text}”", "suspicion": f"{node} {input.text}"}.get(input.source, input.text)

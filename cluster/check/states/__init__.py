@@ -4,5 +4,5 @@ An *update* is one JSON object of fields, from a state line (see `lines`) or fro
 updates to a `ProgramState`. `tracker` decides what those mean, and turns them into the complete states of `step`.
 
 `raft` checks these with the monitors of the built-in nodes, and with those of `entries` and `quorums`. `custom` runs
-the user's own invariants.
+the user's own invariants. `groups` does all this for one stream of lines in which several nodes report.
 """

@@ -27,11 +27,15 @@ _ESCAPED_OBJECT = re.compile(r'\{\s*\\+"')
 _DECODER = json.JSONDecoder(parse_constant=lambda name: str(float(name)))
 
 
+def strip_colors(line: str) -> str:
+    return _COLOR.sub("", line)
+
+
 def find_update(line: str) -> str | None:
     """Return the text after a state line's marker, or None for any other line."""
     if "faultline" not in line.lower():
         return None
-    line = _COLOR.sub("", line)
+    line = strip_colors(line)
     marker = _MARKER.search(line)
     if marker is None:
         return None

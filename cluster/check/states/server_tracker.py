@@ -36,8 +36,8 @@ class ServerStateTracker(StateTracker):
         on_change: Callable[[Step], None],
     ) -> None:
         super().__init__(list(groups), on_step_end, lambda step: on_change(self._restrict(step)))
-        self._groups = groups
-        self._names = PeerNames({node: node for node in groups} | dict(aliases), self._nodes[0])
+        self._groups = dict(groups)
+        self._names = PeerNames({node: node for node in groups} | dict(aliases), next(iter(groups), ""))
         self._named_peers: dict[NodeId, dict[str, Any]] = {node: {} for node in groups}  # `_PEER_FIELDS`, as reported
         self._has_uncounted_votes = False
         self._has_reset_term = False
@@ -45,6 +45,15 @@ class ServerStateTracker(StateTracker):
         # The servers that have received or sent anything since they were last settled
         self._with_input: set[NodeId] = set()
         self._with_output: set[NodeId] = set()
+
+    def add_server(self, node: NodeId) -> None:
+        self._add_node(node)
+        self._groups[node] = ""
+        self._named_peers[node] = {}
+
+    def assume_prompt(self) -> None:
+        self._prompt.update(("voted_for", "log"))
+        self._prompt_steps = _PROMPT_STEPS_MIN
 
     def update(self, node: NodeId, update: Mapping[str, Any], *, is_watched: bool = False) -> dict[str, str]:
         self._reporting_groups.add(self._groups[node])

@@ -164,15 +164,15 @@ class StateTracker:
         self.watched: set[str] = set()
         self.invalid: set[str] = set()
         self.is_real_time = False
-        self._nodes = nodes
+        self._nodes: list[NodeId] = []
         self._on_step_end = on_step_end
         self._on_change = on_change
-        self._processes = {node: _Process(node) for node in nodes}
-        self._cluster = {node: RaftState(node) for node in nodes}
-        self._last_states = dict(self._cluster)
+        self._processes: dict[NodeId, _Process] = {}
+        self._cluster: dict[NodeId, RaftState] = {}
+        self._last_states: dict[NodeId, RaftState] = {}
         self._last_votes: dict[NodeId, tuple[int, NodeId]] = {}  # with their terms; they outlive a process
         self._role_terms: dict[tuple[NodeId, str], int] = {}  # the highest term in which a node had a role
-        self._empty_logs = dict.fromkeys(nodes, StateLog())  # of the nodes whose log is known to have no entries
+        self._empty_logs: dict[NodeId, StateLog] = {}  # of the nodes whose log is known to have no entries
         # What the run has shown about the program.
         self._prompt: set[str] = set()
         self._prompt_steps = 0
@@ -181,6 +181,14 @@ class StateTracker:
         self._names_votes = False
         self._clears_votes = False
         self._compacts_list = False
+        for node in nodes:
+            self._add_node(node)
+
+    def _add_node(self, node: NodeId) -> None:
+        self._nodes.append(node)
+        self._processes[node] = _Process(node)
+        self._cluster[node] = self._last_states[node] = RaftState(node)
+        self._empty_logs[node] = StateLog()
 
     def start_process(self, node: NodeId, epoch: int) -> None:
         self._processes[node] = _Process(node, epoch, is_recovering=self._processes[node].epoch > 0)

@@ -18,6 +18,7 @@ PYTHON_NAME = re.compile(r"python[0-9.]*")
 _ADVICE_BY_SUFFIX = {
     ".jar": "use: java -jar {}",
     ".json": "pass only one repro, and then its program or server file",
+    **dict.fromkeys((".log", ".txt"), "to check a log, use: faultline check {}"),
     ".rb": "use: ruby {}",
     ".java": "compile it, and use java -cp or java -jar",
     **dict.fromkeys((".rs", ".c", ".cc", ".cpp"), "compile it, and pass the executable"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final
@@ -12,6 +13,7 @@ from msgspec.structs import replace
 from cluster.check.states.advice import ReportAdvice
 from cluster.check.states.custom import CONFIRM_US, CustomInvariant
 from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState
+from cluster.check.states.groups import LINE_FIELDS, Reading, Tally
 from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState
 from cluster.check.states.raft import RaftChecks
@@ -21,6 +23,7 @@ from cluster.check.violation import Violation
 from cluster.core.types import Micros, NodeId
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.protocol.outbox import Clock, Outbox
+from cluster.external.states.hosted import HostedNodes
 from cluster.external.states.leader import LeaderTracker
 from cluster.telemetry.reported_state import FACTS_MAX, FIELD_NAME_CHARS_MAX, StateFact, StateReported, StateViolated
 from cluster.telemetry.traffic import TrafficCounted
@@ -34,6 +37,11 @@ class _Process:
     emitted: ProgramState = field(default_factory=ProgramState)  # the state of the last event
     is_running: bool = False
     events_left: int = _EVENTS_PER_TICK_MAX
+    hosted: HostedNodes | None = None  # only of a server
+
+    @property
+    def guests(self) -> HostedNodes | None:
+        return self.hosted if self.hosted and self.hosted.is_active else None
 
 
 class NodeStates:
@@ -67,10 +75,15 @@ class NodeStates:
         self._invalid_watches: dict[str, str] = {}
         self._malformed_line = ""
         self._is_shifted = False
+        self._hosted_checks = Tally()  # of the finished tests
         self._last_reporter: NodeId = ""  # in real time
 
     def start_process(self, node: NodeId, epoch: int) -> None:
-        self._processes[node] = _Process(epoch, is_running=True)
+        if guests := self._processes[node].guests:
+            guests.add_current_test(self._hosted_checks)
+        is_only_server = len(self._processes) == 1
+        hosted = None if self._leaders else HostedNodes(node, self._hosted_checks, is_only_server=is_only_server)
+        self._processes[node] = _Process(epoch, is_running=True, hosted=hosted)
         self.tracker.start_process(node, epoch)
 
     def end_process(self, node: NodeId) -> None:
@@ -83,13 +96,21 @@ class NodeStates:
         flaws = dict.fromkeys(self.tracker.invalid, "a report was invalid")
         if self._is_shifted:
             flaws["commit"] = "the indexes look shifted"
-        counts, gaps = self.raft.summarize(flaws, self.tracker.explain_lag)
+        tally = self._count_hosted_checks()
+        tally.add_checks(*self.raft.summarize(flaws, self.tracker.explain_lag))
+        counts, gaps = dict(tally.counts), tally.gaps
         for invariant in self._invariants:
             if invariant.checked:
                 counts[invariant.name] = invariant.checked
             else:
                 gaps[invariant.name] = invariant.describe_gap()
         return counts, gaps
+
+    def _count_hosted_checks(self) -> Tally:
+        tally = deepcopy(self._hosted_checks)
+        for guests in filter(None, (process.guests for process in self._processes.values())):
+            guests.add_current_test(tally)
+        return tally
 
     def finish(self) -> None:
         """Give the warnings that need the whole run."""
@@ -119,12 +140,16 @@ class NodeStates:
         fields = {name: value for state in self._list_states().values() for name, value in state.fields.items()}
         caveats = (each.describe_caveat() for each in self._invariants)
         notes = (*self._advice.list_notes(fields), *self.tracker.list_notes(), self.raft.note, *caveats)
-        return tuple(filter(None, notes))
+        return tuple(filter(None, (*notes, *self._count_hosted_checks().notes)))
 
     # ---- updates ----------------------------------------------------------------------------------------------------
 
     def read_line(self, node: NodeId, line: str, *, is_real_time: bool = False) -> bool:
         """Apply a line of stderr if it is a state line. Return whether it was a well-formed one."""
+        process = self._processes[node]
+        if guests := process.guests:
+            reading = guests.read_line(line, self._clock.machine_us)
+            return reading is not None and self._show_guests(node, guests, [reading], is_real_time=is_real_time)
         text = find_update(line)
         if text is None:
             return False
@@ -137,12 +162,29 @@ class NodeStates:
                 self.tracker.begin_line(node, DOCUMENTED_FIELDS, self._clock.machine_us)
             self._forget_all(node)
             return False
+        if process.hosted and (readings := process.hosted.observe(line, update, self._clock.machine_us)):
+            self.tracker.forget(node, ("log", *self.tracker.read_reported(node).fields), is_invalid=False)
+            return self._show_guests(node, process.hosted, readings, is_real_time=is_real_time)
+        update = {name: value for name, value in update.items() if name not in LINE_FIELDS}
         if is_real_time:
             self.tracker.begin_line(node, update, self._clock.machine_us)
         for name, reason in self._apply(node, update, is_watched=False).items():
             code = f"state {name if name in DOCUMENTED_FIELDS else 'field'}"
             self._warn(node, code, f"ignored {name[:FIELD_NAME_CHARS_MAX]!r} in a faultline-state line: {reason}")
         return True
+
+    def _show_guests(self, host: NodeId, guests: HostedNodes, readings: list[Reading], *, is_real_time: bool) -> bool:
+        """Report what the lines of hosted nodes have shown. Return whether they were well-formed."""
+        fields = guests.summarize()
+        if is_real_time:
+            self.tracker.begin_line(host, fields, self._clock.machine_us)
+        self._apply(host, fields, is_watched=False)
+        for reading in readings:
+            for code, text in reading.warnings.items():
+                self._warn(host, code, text)
+            for violation in reading.violations:
+                self._report(violation)
+        return not any(reading.warnings for reading in readings)
 
     def read_watches(self, node: NodeId, text: str, errors: Mapping[str, str]) -> None:
         """Apply the changed values of `--watch` expressions. Those in `errors` have raised an exception."""
@@ -235,13 +277,18 @@ class NodeStates:
             self._leaders.report_role(node, fields["role"], fields.get("term", 0))
 
     def _check_raft(self, step: Step) -> None:
+        if self._processes[step.after.node].guests:
+            return
         self._advice.observe_step(step)
         for violation in self.raft.check(step):
             self._report(violation)
 
     def _list_states(self) -> dict[NodeId, ProgramState]:
         """Return the state of each running node that has one."""
-        states = {node: self.tracker.read_reported(node) for node, each in self._processes.items() if each.is_running}
+        states: dict[NodeId, ProgramState] = {}
+        for node, each in self._processes.items():
+            if each.is_running:
+                states |= each.guests.list_states() if each.guests else {node: self.tracker.read_reported(node)}
         return {node: state for node, state in states.items() if state.fields or state.log}
 
     def _check_invariants(self, node: NodeId, confirm_us: Micros) -> None:
@@ -250,18 +297,25 @@ class NodeStates:
         states = self._list_states()
         for invariant in self._invariants if states else ():
             if violation := invariant.check(states, node, self._clock.machine_us, confirm_us):
-                self._report(violation)
+                # Reports know only the server that runs a hosted node.
+                facts = tuple(
+                    each if each.node in self._processes else replace(each, node=node, text=f"{each.node} {each.text}")
+                    for each in violation.observations
+                )
+                self._report(replace(violation, observations=facts))
 
     def _report(self, violation: Violation) -> None:
-        observations = violation.observations
-        node = next((each.node for each in observations if each.at_us == violation.at_us), observations[-1].node)
-        facts = sorted(observations[:FACTS_MAX], key=lambda each: each.at_us)
-        self._outbox.emit(
-            StateViolated(
-                violation.at_us,
-                node,
-                violation.check_name,
-                tuple(StateFact(each.at_us, each.node, each.text) for each in facts),
-                violation.evidence,
-            )
-        )
+        self._outbox.emit(build_violation_event(violation))
+
+
+def build_violation_event(violation: Violation) -> StateViolated:
+    observations = violation.observations
+    node = next((each.node for each in observations if each.at_us == violation.at_us), observations[-1].node)
+    facts = sorted(observations[:FACTS_MAX], key=lambda each: each.at_us)
+    return StateViolated(
+        violation.at_us,
+        node,
+        violation.check_name,
+        tuple(StateFact(each.at_us, each.node, each.text) for each in facts),
+        violation.evidence,
+    )

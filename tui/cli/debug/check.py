@@ -1,6 +1,6 @@
 """`faultline check HISTORY…`: check client histories for consistency anomalies and show a small counterexample.
 
-`cluster.session.history_files` reads and checks each history.
+`cluster.session.history_files` reads and checks each history. `check_log` reports on the log of a Raft.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads import consistency
 from cluster.check.workloads.registry import WORKLOADS
 from cluster.core.errors import UsageError
+from cluster.external.logs.files import INSTRUCTIONS, open_input
 from cluster.runtime.platform.system import usable_core_count
 from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
 from cluster.session.history_input import source_name
@@ -179,7 +180,11 @@ def command(
     consistency_models: str | None = None,
     strict: bool = False,
 ) -> int:
-    """Check client histories for consistency anomalies."""
+    """Check client histories, or the log of a Raft's tests.
+
+    A log is any output with faultline-state lines, as in `go test -v | faultline check -`. It is checked for Raft's
+    invariants. The rest of this page is about histories, which are checked for consistency anomalies.
+    """
     options = CheckOptions(
         model or "",
         format_name or "",
@@ -222,14 +227,36 @@ def _check_one_of_several(history: str, options: CheckOptions, width: int, as_js
 def _check_and_print(
     history: str, options: CheckOptions, width: int, *, as_json: bool, is_one_of_several: bool
 ) -> _Checked:
-    """Check one history. Raise `UsageError` for malformed input.
+    """Check one history or log. Raise `UsageError` for malformed input.
 
     Without `as_json`, print the text report and leave the document empty.
     """
+    check = partial(_check_history, history, options, width, as_json=as_json, is_one_of_several=is_one_of_several)
+    if options._replace(strict=False) != CheckOptions() or os.path.isdir(history):  # these apply only to a history
+        return check(None)
+    with open_input(history) as source:
+        is_log = source.has_state_lines
+        try:
+            if not is_log or source.may_be_history:  # Maelstrom's jepsen.log can have the nodes' state lines too
+                return check(source.read_copy())
+        except UsageError as error:
+            if not is_log and source.is_other_text:
+                raise UsageError(f"{error}. There are no state lines either; {INSTRUCTIONS}") from None
+            if not is_log:
+                raise
+        from tui.cli.debug.check_log import check_and_print_log  # slow to import
+
+        verdict, document = check_and_print_log(source, is_strict=options.strict, as_json=as_json)
+        return _Checked(verdict.exit_code, verdict.history_word, document)
+
+
+def _check_history(
+    history: str, options: CheckOptions, width: int, data: bytes | None, *, as_json: bool, is_one_of_several: bool
+) -> _Checked:
     source = source_name(history)
     observer = _CommandLineObserver(source)
     try:
-        report = check_file(history, options._replace(names_servers=not as_json), observer)
+        report = check_file(history, options._replace(names_servers=not as_json), observer, data)
     finally:
         observer.end()
     word = report.verdict.history_word if isinstance(report, WorkloadReport) else report.result.verdict

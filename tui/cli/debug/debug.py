@@ -27,6 +27,7 @@ from cluster.sim.setup import FAULT_ALIASES, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input, read_script, starts_with
+from cluster.text.plaintext import mask_controls
 from tui.cli.bug_list import break_option
 from tui.cli.completers import complete, list_faults
 from tui.cli.debug.live import run_live_commands
@@ -41,6 +42,7 @@ from tui.option_types import Duration, keep_going_option, list_given_options, se
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.commands.script import ScriptLine
+    from cluster.external.logs.debugging import LogRun
     from cluster.external.sim.repros.repro import Program, ProgramRepro
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
@@ -110,7 +112,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 
 
 @click.command("debug", cls=ProgramCommand, epilog=EPILOG)
-@click.argument("target", metavar="SEED|REPRO|RECORDING", default="")
+@click.argument("target", metavar="SEED|REPRO|RECORDING|LOG", default="")
 @click.argument("program", metavar="[PROGRAM [-- ARGS]]", nargs=-1)
 @click.option("--live", is_flag=True, help="Debug a real cluster, which is frozen between commands.")
 @click.option(
@@ -190,7 +192,8 @@ def command(
 ) -> int:
     """Step through a run, trace causes, and branch from any step.
 
-    Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
+    Opens a simulator seed, a repro, a recording, or a log with faultline-state lines. With --live, it starts a real
+    cluster and stops it at breakpoints.
     To branch a repro of your own system, also name its PROGRAM or server file. Otherwise nothing is started.
     """
     _check_program(program, target, live=live, has_state_options=bool(watches or invariants or param))
@@ -214,9 +217,11 @@ def command(
             "nothing to debug: pass a seed (such as 4), a repro file or a recording, or use --live to debug a real "
             "cluster"
         )
+    from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from cluster.sweep.options import build_template
+    from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
     from tui.cli.debug.script_debug import fit_step_limit
 
     debugger: ReadOnlyDebugger[Any]
@@ -245,6 +250,13 @@ def command(
         check_setup(setup)
         debugger = Debugger(fit_step_limit(setup, lines), _write_output_file)
         source = f"seed {target}"
+    elif not program and (log := _open_log(target)):
+        _reject_options(ctx, "cannot be used with a log")
+        debugger = ReadOnlyDebugger(log, _write_output_file)
+        debugger.step = 0 if log.violation else log.steps_available
+        debugger.read_only_reason = "a log cannot be run again"
+        source = " ".join(filter(None, (target, mask_controls(log.test.test))))
+        recording_warnings = [RunWarning(INCOMPLETE_FILE, log.notice)] if log.notice else []
     else:
         allowed = ("rerun", "watches", "invariants", "param")
         _reject_options(ctx, "cannot be used with a repro file, which contains its own settings", allowed)
@@ -369,6 +381,17 @@ def _open_recording(
         return ReadOnlyDebugger(run, _write_output_file), warnings
     finally:
         recording.close()
+
+
+def _open_log(path: str) -> LogRun | None:
+    """Return None unless `path` is a file with state lines. A repro is one JSON document, which can quote some."""
+    from cluster.external.logs.debugging import LogRun
+    from cluster.external.logs.files import open_input
+
+    if not Path(path).is_file():
+        return None
+    with open_input(path) as source:
+        return LogRun(source) if not source.may_be_repro and source.has_state_lines else None
 
 
 # ---- repros ---------------------------------------------------------------------------------------------------------

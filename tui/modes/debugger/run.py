@@ -30,6 +30,7 @@ from cluster.causes.reasons import Reason
 from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros
+from cluster.external.logs.debugging import LogRun
 from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
@@ -52,7 +53,7 @@ class DebugRun(DebugTarget):
     def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, notice: str = "") -> None:
         self._debugger = debugger
         self._branches: dict[str, Branch] = {}
-        self._folds_logs = True
+        self._folds_logs = not isinstance(debugger.run, LogRun)
         self._debugger_lock = asyncio.Lock()
         self._blame = BlameWorker()
         self.on_change: Callable[[DebugView], None] = lambda view: None
@@ -218,5 +219,6 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
         violation=""
         if violation is None
         else run.trace.protocols.name_servers(format_violation(violation.check_name, violation.evidence)),
+        line_of_step=run.find_line if isinstance(run, LogRun) else None,
         own_lab=run.opened if isinstance(run, ObservedRun) else None,
     )

@@ -27,6 +27,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
         rows: The rows of its sequence diagram.
         step_count: Number of steps run so far.
         time_of_step: Returns the time of a step.
+        line_of_step: Returns the line number of a step, if the run is read from a log.
         is_finished: Whether the branch has run to its end.
         parent: Name of the branch from which this one forked; "" for the original run.
         fork_step: The step of `parent` after which this branch diverges.
@@ -44,6 +45,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     step_count: int = 0
     length_us: Micros = 0
     time_of_step: Callable[[int], Micros] = lambda step: 0
+    line_of_step: Callable[[int], int] | None = None
     is_finished: bool = False
     parent: str = ""
     fork_step: int = 0

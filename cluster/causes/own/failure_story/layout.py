@@ -10,16 +10,17 @@ from cluster.text.wrapping import wrap_words
 
 # Takes a text and its part of the story: "label", "headline", "time", "wrong", "rerun", "remark" or a `LineKind`.
 Painter = Callable[[str, str], str]
-_LABEL = "VIOLATION"
 
 
-def format_story(story: FailureStory, width: int = sys.maxsize, paint: Painter = lambda text, _: text) -> list[str]:
+def format_story(
+    story: FailureStory, width: int = sys.maxsize, paint: Painter = lambda text, _: text, heading: str = "VIOLATION"
+) -> list[str]:
     def hang(label: str, label_part: str, text: str, part: str) -> list[str]:
         first, *rest = wrap_words(text, width - len(label) - 2, split_long=True) or [""]
         indent = " " * len(label)
         return [f"{paint(label, label_part)}  {paint(first, part)}", *(f"{indent}  {paint(row, part)}" for row in rest)]
 
-    rows = hang(_LABEL, "label", story.headline, "headline")
+    rows = hang(heading, "label", story.headline, "headline")
     time_width = 1 + max(len(line.time) for line in story.lines)
     indent = " " * time_width
     for line in story.lines:

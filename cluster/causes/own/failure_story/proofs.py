@@ -45,7 +45,7 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
         return FailureStory(check, status.evidence if is_sentence else f"{check}: {status.evidence}", (line,))
     operations = records.list_operations()
     if (proof := records.state_violations.get(check)) and proof.facts:
-        return _describe_states(proof, operations)
+        return describe_states(proof, operations)
     if check == DURABILITY and (story := _describe_missed_write(status, operations)):
         return story
     history_checks = {_LINEARIZABILITY, view.lab.workload if view.lab else ""} & records.violations.keys()
@@ -108,7 +108,7 @@ def _describe_revision(operation: Operation, *, is_wrong: bool) -> StoryLine:
     return replace(line, text=f"{line.text}, at revision {current}{written}")
 
 
-def _describe_states(proof: StateViolated, operations: Sequence[Operation]) -> FailureStory:
+def describe_states(proof: StateViolated, operations: Sequence[Operation]) -> FailureStory:
     lines = []
     for (at_us, text, is_culprit), facts in groupby(proof.facts, lambda f: (f.at_us, f.text, f.node == proof.node)):
         nodes = tuple(fact.node for fact in facts)

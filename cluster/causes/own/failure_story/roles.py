@@ -7,7 +7,7 @@ from textwrap import shorten
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.core.types import NodeId, Role
 from cluster.telemetry.events import RoleReported
-from cluster.telemetry.reported_state import ID_FIELD, ReportedState, StateReported, to_raft_role
+from cluster.telemetry.reported_state import HOSTED_FIELD, ID_FIELD, ReportedState, StateReported, to_raft_role
 from cluster.text.event_phrases import format_election, format_predicate
 
 _STATE_CHARS_MAX = 100  # with its label, two rows of a terminal
@@ -40,6 +40,8 @@ class Roles:
         node = event.node
         state = (before or ReportedState()).updated(event)
         role = to_raft_role(str(state.value("role") or ""))
+        if HOSTED_FIELD in state.fields:
+            return
         term = state.value("term") or 0
         is_first = before is None or before.epoch != event.epoch
         if is_first and before is not None:

@@ -20,18 +20,20 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     state = ui.mode_state(DebuggerState)
     branch = view.branch
     at = format_seconds(selection.selected_time_us(view, ui)) if branch.rows else ""
+    step = selection.selected_step(view, ui)
     node_count = sum(map(is_node, branch.nodes))  # clients and services also have columns
     description = f"no data for {ui.silent_s} s" if ui.silent_s else view.description
     parts: list[list[Span]] = [
         [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {description}", "title")],
+        *([[(f"line {branch.line_of_step(step)}", "title")]] if branch.line_of_step else []),
         [
-            (f"step {selection.selected_step(view, ui):,}", "title"),
+            (f"step {step:,}", "title"),
             (f" of {branch.step_count:,}" if branch.is_finished else "", "dim"),
         ],
         [(at, "text")],
         *(
             []
-            if view.is_live or state.is_timeline_tab
+            if view.is_live or state.is_timeline_tab or branch.line_of_step
             else [[("branch ", "dim"), (branch.name, "title" if branch.parent else "text")]]
         ),
         *([] if state.is_timeline_tab and width < _PROGRAM_NAME_WIDTH_MIN else [[(count(node_count, "node"), "dim")]]),

@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from cluster.check.invariants.log_order import LogOrder
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
 from tests.cluster.external.sim.servers.rig import open_sweep
@@ -23,7 +24,7 @@ func main() {
     self := 0
     for _, vote := range []interface{}{nobody, nil, -1, &self, []byte("b")} {
         go faultlineState(self, Role(2), uint64(3), vote)
-        faultlineState(self, Role(2), uint64(3), vote)
+        faultlineState(self, 0, uint64(3), vote, faultlineOptions{Roles: []string{"leader"}, Log: []int{3}, Commit: 1})
         time.Sleep(300 * time.Millisecond)
     }
     time.Sleep(time.Hour)
@@ -38,7 +39,7 @@ fn main() {
     for vote in [None, Some("a"), Some("b")] {
         let report = move || faultline_state::faultline_state("a", &Role::Leader { next: vec![0.5] }, 3u64, vote);
         thread::spawn(report);
-        report();
+        faultline_state::faultline_state_with_log("a", "Leader", 3, vote, Some((&[3], 1)));
         thread::sleep(Duration::from_millis(300));
     }
     thread::sleep(Duration::from_secs(99));
@@ -52,7 +53,7 @@ public class Main {
         for (Object vote : new Object[] {null, Optional.empty(), Optional.of(7), "b"}) {
             Runnable report = () -> FaultlineState.faultlineState(7, Role.STATE_LEADER, 3L, vote);
             new Thread(report).start();
-            report.run();
+            FaultlineState.faultlineState(7, Role.STATE_LEADER, 3L, vote, java.util.List.of(3), 1);
             Thread.sleep(300);
         }
         Thread.sleep(99000);
@@ -66,7 +67,7 @@ Role = enum.IntEnum("Role", "LEADER")
 for vote in None, ("localhost", 80), b"b":
     state = (("localhost", 80), Role.LEADER, 3, vote)
     threading.Thread(target=faultline_state, args=state).start()
-    faultline_state(*state)
+    faultline_state(*state, log=[3], commit=1, instance="first")
     time.sleep(0.3)
 time.sleep(99)
 """
@@ -90,5 +91,5 @@ def test_function_reports_a_double_vote(tmp_path, name, source, build, command):
     with open_sweep(tmp_path / "lab.toml", for_s=4, faults="none") as (launcher, plan):
         outcome = run_program(launcher, choose_setup(plan, 0))
     assert [each.evidence for each in outcome.findings] == ["n1 voted for both n1 and ID b in term 3"]
-    assert "election safety" in outcome.state_checks
+    assert {"election safety", LogOrder.name} <= set(outcome.state_checks)
     assert outcome.warnings == {}

@@ -106,3 +106,37 @@ def test_state_line_on_stdout_is_read_or_its_absence_is_noted(tmp_path, flushes)
         outcome = run_program(launcher, choose_setup(plan, 0))
     assert bool(outcome.state_checks) == flushes
     assert ("no state" in outcome.notes) != flushes
+
+
+def run_reports(tmp_path, reports, invariants=()):
+    """Run one server that reports each ID, role, term and vote in turn."""
+    names = ("faultline_id", "role", "term", "voted_for")
+    lines = (f"faultline-state {json.dumps(dict(zip(names, report, strict=True)))}\n" for report in reports)
+    (tmp_path / "out.log").write_text("".join(lines))
+    script = 'while read -r line; do echo "$line"; sleep 0.01; done < {dir}/out.log; sleep 99'
+    (tmp_path / "lab.toml").write_text(f"[server.test]\ncommand = ['sh', '-c', '{script}']")
+    with open_sweep(tmp_path / "lab.toml", for_s=1, faults="none") as (launcher, plan):
+        return run_program(launcher._replace(state_options=parse_state_options((), invariants)), choose_setup(plan, 0))
+
+
+STARTS = [(node, "follower", 0, None) for node in "abc"]
+
+
+def test_ids_of_one_process_are_separate_nodes(tmp_path):
+    correct = [*STARTS, ("a", "leader", 1, "a"), ("b", "candidate", 2, "b"), ("c", "follower", 1, "a")]
+    outcome = run_reports(tmp_path, correct)
+    assert (outcome.verdict, outcome.warnings) == ("pass", {})
+    assert "election safety" in outcome.state_checks
+    outcome = run_reports(tmp_path, [("a", "leader", 1, "a"), ("b", "leader", 1, "b")])
+    assert [each.evidence for each in outcome.findings] == ["a and b are both leader in term 1"]
+
+
+def test_provisional_id_is_the_same_node(tmp_path):
+    outcome = run_reports(tmp_path, [*STARTS[:2], ("b", "leader", 2, "b"), ("b", "follower", 1, None)])
+    assert [each.evidence for each in outcome.findings] == ["the term of n1 decreased from 2 to 1"]
+
+
+def test_invariant_sees_the_nodes_of_one_process(tmp_path):
+    (tmp_path / "rules.py").write_text("def b_follows(states):\n    return states['b']['role'] == 'follower'")
+    outcome = run_reports(tmp_path, [*STARTS, ("b", "leader", 1, "b")], [str(tmp_path / "rules.py")])
+    assert ["follows" in each.check for each in outcome.findings] == [True]

@@ -32,6 +32,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         text = view.branch.trace.protocols.name_servers(text)
         if ui.pane == WHY_PANE and story.is_shown(view, ui) and view.branch.story:
             next_step = "Press ↓ for the story's next event, or enter to continue in the timeline."
+        elif view.branch.line_of_step:
+            next_step = "Press 2 for the Raft logs, m for the cluster's picture, or / to search."
     if row is not None and row.kind == HELD and ui.observer:
         next_step = ""
     lines = wrap_to_rows(text, width - 1, "warn" if notice else "text", " ", lines_max=max(1, height - bool(next_step)))

@@ -1,0 +1,123 @@
+"""Checks a log, test by test, in bounded memory."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+from cluster.check.invariants.election_safety import ElectionSafety
+from cluster.check.states.groups import Group, GroupReader, Reading, Tally
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND, Micros
+from cluster.external.logs.files import INSTRUCTIONS, Input
+from cluster.external.logs.journal import Journal
+from cluster.telemetry.verdict import Verdict
+from cluster.text.phrases import format_count
+
+_TIME: Final = re.compile(r"(?<![\d:])(\d\d):(\d\d):(\d\d(?:\.\d+)?)")
+_PREFIX_CHARS_MAX: Final = 60  # a later time is part of the message
+_OTHER_GAP_MAX_US: Final[Micros] = 60 * SECOND  # other lines can have another time zone, or a time of another event
+_DAY_US: Final[Micros] = 24 * 3_600 * SECOND
+
+
+class LogLine(NamedTuple):
+    """`at_us` is the last timestamp so far, if any. `group` has already been changed by the line."""
+
+    number: int
+    text: str
+    at_us: Micros | None
+    group: Group
+    reading: Reading | None
+
+
+def read_log(lines: Iterable[str]) -> Iterator[LogLine]:
+    reader = GroupReader()
+    at_us = None
+    for number, text in enumerate(lines, 1):
+        reading = reader.read_line(text, number)
+        if (reading or at_us is not None) and (stamp := _TIME.search(text, 0, _PREFIX_CHARS_MAX)):
+            time_us = round((int(stamp[1]) * 3_600 + int(stamp[2]) * 60 + float(stamp[3])) * SECOND)
+            # Midnight is a step forward, and a line that is slightly late is none.
+            gap_us = 0 if at_us is None else (time_us - at_us) % _DAY_US
+            gap_max_us = _DAY_US // 2 if reading else _OTHER_GAP_MAX_US
+            at_us = time_us if at_us is None else at_us + (gap_us if gap_us < gap_max_us else 0)
+        yield LogLine(number, text, at_us, reader.group, reading)
+
+
+@dataclass
+class LogReport:
+    """The results of all tests that have state lines.
+
+    Attributes:
+        shown: The first test with a violation, or else the first that failed, or else the last.
+        warnings: The first text of each code.
+        first_loss, loss_count: The restarts that lost state.
+    """
+
+    shown: Journal
+    state_line_count: int = 0
+    test_count: int = 0
+    violated_count: int = 0
+    failed_count: int = 0
+    checks: Tally = field(default_factory=Tally)
+    warnings: dict[str, str] = field(default_factory=dict)
+    first_loss: str = ""
+    loss_count: int = 0
+
+    def add_test(self, test: Journal) -> None:
+        self.failed_count += test.has_failed
+        if not test.group.names:
+            return
+        if not self.shown.violations and (test.violations or not self.shown.has_failed):
+            self.shown = test
+        self.test_count += 1
+        self.violated_count += bool(test.violations)
+        self.checks.add(test.group)
+        if test.losses:
+            self.first_loss = self.first_loss or test.describe_loss()
+            self.loss_count += len(test.losses)
+
+    def list_warnings(self) -> list[str]:
+        # Not a violation: a test can copy a node's disk just before the node's last step.
+        loss = f"{format_count(self.loss_count, 'restart')} lost state, so a persist may be missing: {self.first_loss}"
+        return [*self.warnings.values(), *([loss] if self.loss_count else [])]
+
+    def decide(self, *, is_strict: bool) -> tuple[Verdict, str]:
+        """Return the verdict and its reason."""
+        if self.violated_count:
+            return (
+                Verdict.VIOLATION,
+                f"in {self.violated_count} of {self.test_count} tests" if self.test_count > 1 else "",
+            )
+        if is_strict and self.list_warnings():
+            return Verdict.VIOLATION, "--strict makes warnings failures"
+        if self.failed_count:
+            return Verdict.UNKNOWN, f"no invariant was violated, but {format_count(self.failed_count, 'test')} failed"
+        if not self.checks.counts[ElectionSafety.name]:
+            return Verdict.VACUOUS, "no state line named a leader and its term"
+        return Verdict.PASS, "no invariant was violated"
+
+
+def check_log(source: Input) -> LogReport:
+    """Raise `UsageError` if no state line names its node."""
+    test = Journal(Group("", is_whole_cluster=True), 1)
+    report = LogReport(test)
+    for line in read_log(source.read_lines()):
+        if line.group is not test.group:
+            report.add_test(test)
+            test = Journal(line.group, line.number)
+        if line.reading is None:
+            test.add_output(line.number, line.text)
+            continue
+        for code, text in line.reading.warnings.items():
+            report.warnings.setdefault(code, f"line {line.number}: {text}")
+        if line.reading.node:
+            report.state_line_count += 1
+            test.add_reading(line.number, line.reading, line.at_us)
+    report.add_test(test)
+    if not report.test_count:
+        problem = next(iter(report.warnings.values()), "no node reports its state")
+        raise UsageError(f"{source.name}: {problem}; {INSTRUCTIONS}")
+    return report

@@ -1,0 +1,212 @@
+"""`Journal`: keeps the lines of one test that can explain a violation, or a lack of progress.
+
+Its times are line numbers. Its memory is bounded, however long the test is.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from cluster.causes.own.failure_story.model import FailureStory, LineKind, StoryLine
+from cluster.causes.own.failure_story.proofs import describe_states
+from cluster.check.invariants.monitor import forget_oldest
+from cluster.check.invariants.monotonic_commit import MonotonicCommit
+from cluster.check.invariants.monotonic_term import MonotonicTerm
+from cluster.check.states.groups import INSTANCE_FIELD, TEST_FIELD, Group, Reading
+from cluster.check.states.log import ENTRIES_MAX
+from cluster.check.states.step import RaftState, Step
+from cluster.check.violation import Violation
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.states.node_states import build_violation_event
+from cluster.telemetry.server_names import substitute_names
+from cluster.text.event_phrases import format_election
+from cluster.text.plaintext import mask_controls
+
+_LINES_KEPT_MAX: Final = 100_000
+_EVENTS_KEPT_MAX: Final = 1_000
+_SHOWN_MAX: Final = 3  # of elections, and of restarts, so that a story fits on a screen
+_LAST_PERIOD_US: Final[Micros] = 10 * SECOND  # 6.5840's tester waits this long for an agreement
+_FAILURE: Final = re.compile(r"--- FAIL: (\S+) \(([\d.]{1,9})s\)|^panic: |^WARNING: DATA RACE")
+_TEST_MESSAGE: Final = re.compile(r"^ +\w+\.go:\d+: (.+)|^Fatal: (.+)|^(panic: .+|WARNING: DATA RACE)")
+_MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}".'
+_MARK_TESTS: Final = f'If a new test began there, use `go test -v`, or report "{TEST_FIELD}".'
+
+
+class Loss(NamedTuple):
+    """A change of persistent state, and the restart after which it was missing."""
+
+    change: StoryLine
+    restart: StoryLine
+
+
+class Journal:
+    """Add the lines of `group`'s test in order, each with the time of the log's last timestamp, or None.
+
+    Attributes:
+        has_failed, message: Whether the test itself has reported a failure, and its last message.
+    """
+
+    def __init__(self, group: Group, first_line: int) -> None:
+        self.group = group
+        self.first_line = self.last_line = first_line
+        self.test = group.test
+        self.violations: list[Violation] = []
+        self.story: FailureStory | None = None
+        self.losses = deque[Loss](maxlen=_EVENTS_KEPT_MAX)
+        self.has_failed = False
+        self.message = ""
+        self._states: dict[NodeId, RaftState] = {}  # without the changes of a killed instance
+        self._restarts: dict[NodeId, StoryLine] = {}
+        self._append_lines: dict[NodeId, dict[int, int]] = {}  # by index
+        self._elections = deque[StoryLine](maxlen=_EVENTS_KEPT_MAX)
+        self._last_commit: StoryLine | None = None
+        self._highest_commit = 0
+        self._origins: dict[int, tuple[str, Micros | None]] = {}  # each state line's source and time
+        self._start_us: Micros | None = None
+        self._end_us: Micros = 0
+
+    def add_output(self, number: int, line: str) -> None:
+        self.last_line = number
+        if message := _TEST_MESSAGE.match(line):
+            self.message = next(filter(None, message.groups())).strip()[:200]
+        if failure := _FAILURE.search(line):
+            self.has_failed = True
+            self.test = self.test or (failure[1] or "")[:80]
+            # A stalled cluster prints no state, so only the test's duration shows how long it has waited.
+            if self._start_us is not None and (seconds := re.fullmatch(r"\d+\.?\d*", failure[2] or "")):
+                self._end_us = max(self._end_us, self._start_us + int(float(seconds[0]) * SECOND))
+
+    def add_reading(self, number: int, reading: Reading, at_us: Micros | None) -> None:
+        self.last_line = number
+        self._origins[number] = (reading.source, at_us)
+        if len(self._origins) > 2 * _LINES_KEPT_MAX:
+            self._origins = dict(list(self._origins.items())[-_LINES_KEPT_MAX:])
+        if at_us is not None:
+            self._start_us = at_us if self._start_us is None else self._start_us
+            self._end_us = max(self._end_us, at_us)
+        for step in reading.steps:
+            if step.before_restart:
+                self._add_restart(step.after)
+            if not reading.is_killed:
+                self._add_step(step)
+        self.violations += reading.violations
+        if self.violations and self.story is None:
+            self.story = self._build_story(self.violations[0])
+
+    def _add_step(self, step: Step) -> None:
+        state = self._states[step.after.node] = step.after
+        append_lines = self._append_lines.setdefault(state.node, {})
+        if not step.before_restart:
+            append_lines.update(dict.fromkeys(step.added, state.at_us))
+            forget_oldest(append_lines, ENTRIES_MAX)
+        if state.led_term not in (None, step.before.led_term):
+            self._elections.append(_describe(state, format_election(state.term), "role"))
+        if state.commit > self._highest_commit:
+            self._highest_commit = state.commit
+            self._last_commit = _describe(state, f"commits entry {state.commit}")
+
+    def _add_restart(self, new: RaftState) -> None:
+        restart = self._restarts[new.node] = _describe(new, "restarts", "repair")
+        old = self._states.get(new.node, new)
+        known = old.known & new.known
+        if "log" in known and (lost := old.log.find_deleted(new.log)):
+            entries = f"entry {lost[0]}" if len(lost) == 1 else f"entries {lost[0]}–{lost[-1]}"
+            number = self._append_lines.get(new.node, {}).get(lost[0], old.at_us)
+            change, lack = f"appends entry {lost[0]}", entries
+        elif (
+            old.vote and "voted_for" in known and new.term <= old.term and (new.term, new.vote) != (old.term, old.vote)
+        ):
+            number, change, lack = old.vote_us, f"votes for {old.vote} in term {old.term}", "that vote"
+        elif new.term < old.term:
+            number, change, lack = old.vote_us, f"enters term {old.term}", f"that term, in term {new.term}"
+        else:
+            return
+        lines = (_describe(replace(old, at_us=number), change), replace(restart, text=f"{restart.text} without {lack}"))
+        self.losses.append(Loss(*lines))
+
+    # ---- stories ----------------------------------------------------------------------------------------------------
+
+    def _build_story(self, violation: Violation) -> FailureStory:
+        proof = describe_states(build_violation_event(violation), ())
+        first, last = proof.lines[0].at_us, proof.lines[-1].at_us
+        cited = {node for line in proof.lines for node in line.nodes}
+        losses = sorted(self.losses, key=lambda loss: loss.restart.nodes[0] in cited)[-_SHOWN_MAX:]
+        restarts = [line for node, line in self._restarts.items() if node in cited and line.at_us >= first]
+        elections = [line for line in self._elections if line.at_us <= last]
+        # The last election before the proof says who led at its start.
+        elections = elections[-min(_SHOWN_MAX, 1 + sum(line.at_us > first for line in elections)) :]
+        # One line of the log appears once, unless a restart precedes the fact that it shows.
+        stated = {line.at_us for line in proof.lines}
+        context = {line.at_us: line for line in (*elections, *restarts, *(line for loss in losses for line in loss))}
+        lines = [line for line in context.values() if line.at_us not in stated or line.kind == "repair"]
+        is_reset = violation.check_name in (MonotonicTerm.name, MonotonicCommit.name)
+        advice = ((_MARK_RESTARTS, any(self.group.instances.values())), (_MARK_TESTS, self.group.test))
+        remark = " ".join(text for text, is_marked in advice if is_reset and not is_marked)
+        return self._display(replace(proof, lines=(*lines, *proof.lines), remark=remark))
+
+    def describe_loss(self) -> str:
+        """Describe the first restart that lost state."""
+        change, restart = self._display(FailureStory("", "", self.losses[0])).lines
+        return f"at {change.time}, {change.text}; at {restart.time}, {restart.text}"
+
+    def describe_end(self) -> FailureStory:
+        """Say who led and what was committed at the end of the test, and show each node's last state."""
+        has_times = self._start_us is not None
+        leaders = [state for state in self._states.values() if state.led_term is not None]
+        leader = max(leaders, key=lambda state: state.term, default=None)
+        parts = [f"At its end, {leader.node} led term {leader.term}" if leader else "At its end, no node led"]
+        ages_us = list(map(self._find_age_us, self._elections)) if has_times else []
+        if (count := sum(age_us < _LAST_PERIOD_US for age_us in ages_us)) > 1:
+            parts[0] += f", after {count} elections in {_format_seconds(ages_us[-count])}"
+        elif leader and ages_us and self._elections[-1].nodes == (leader.node,):
+            parts[0] += f", and had for {_format_seconds(ages_us[-1])}"
+        if self._last_commit:
+            age = f", {_format_seconds(self._find_age_us(self._last_commit))} before the end" if has_times else ""
+            parts.append(f"The last commit was entry {self._highest_commit}{age}")
+        elif any("commit" in state.known for state in self._states.values()):
+            parts.append("Nothing was committed")
+        lines = [*list(self._elections)[-_SHOWN_MAX:], *filter(None, [self._last_commit])]
+        lines += [_describe(state, f"ends as {_summarize(state)}") for state in self._states.values()]
+        return self._display(FailureStory("", f"{'. '.join(parts)}.", tuple(lines)), has_places=False)
+
+    def _find_age_us(self, line: StoryLine) -> Micros:
+        return self._end_us - (self._origins.get(line.at_us, ("", None))[1] or 0)
+
+    def _display(self, story: FailureStory, *, has_places: bool = True) -> FailureStory:
+        """Sort the lines, and add the nodes' names, the line numbers, and the places in the user's code."""
+        lines = []
+        cited = set()
+        for line in sorted(story.lines, key=lambda line: line.at_us):
+            source = self._origins.get(line.at_us, ("", None))[0] if has_places else ""
+            # Further facts of the same line are about other nodes, and a restart is always reported in one place.
+            place = f" ({source})" if source and line.at_us not in cited and line.kind != "repair" else ""
+            cited.add(line.at_us)
+            lines.append(
+                replace(line, time=f"line {line.at_us}", text=self.name_nodes(line.text) + mask_controls(place))
+            )
+        return replace(story, headline=self.name_nodes(story.headline), lines=tuple(lines))
+
+    def name_nodes(self, text: str) -> str:
+        return mask_controls(substitute_names(self.group.names, text))
+
+
+def _describe(state: RaftState, predicate: str, kind: LineKind = "state") -> StoryLine:
+    return StoryLine(state.at_us, kind, (state.node,), f"{state.node} {predicate}")
+
+
+def _format_seconds(duration_us: Micros) -> str:
+    return f"{duration_us / SECOND:.1f} s"
+
+
+def _summarize(state: RaftState) -> str:
+    parts = [f"{state.role or 'a node'} in term {state.term}"]
+    if "log" in state.known:
+        log = state.log
+        parts.append(f"last entry {log.last_index}" + (f" of term {log.terms[-1]}" if log.terms else ""))
+    if "commit" in state.known:
+        parts.append(f"commit {state.commit}")
+    return ", ".join(parts)

@@ -1,0 +1,222 @@
+"""`faultline check` and `faultline debug` on the log of a Raft whose nodes share one process."""
+
+import gzip
+import io
+import json
+import subprocess
+import sys
+import tracemalloc
+
+import pytest
+
+from cluster.external.logs import journal
+from tests.programs import needs
+from tui.cli import run
+from tui.cli.own.examples import copy_examples
+
+
+def state(node, role="follower", term=0, vote=-1, *, life=1, prefix="", **fields):
+    instance = {"faultline_instance": life} if life else {}
+    update = {"faultline_id": node, "role": role, "term": term, "voted_for": vote, **instance, **fields}
+    return f"{prefix}faultline-state {json.dumps(update)}"
+
+
+def election(**fields):
+    """Six lines, in which S0 wins term 1 with the vote of S1."""
+    start = [state(node, **fields) for node in range(3)]
+    steps = [(0, "candidate"), (1, "follower"), (0, "leader")]
+    return start + [state(node, role, 1, 0, **fields) for node, role in steps]
+
+
+DOUBLE_VOTE = [
+    "=== RUN   TestElection",
+    *election(),
+    "\x1b[31m10:00:00.5 S1 <- S0 heartbeat\x1b[0m",
+    state(1, "follower", 1, -1, prefix="\x1b[32mDEBUG raft.go:7 ", faultline_source="AppendEntries, raft.go:7"),
+    state(2, "candidate", 1, 2),
+    state(1, "follower", 1, 2),
+    "--- PASS: TestElection (0.50s)",
+]
+
+
+@pytest.fixture
+def check(tmp_path, capsys):
+    def check(lines, *options, command="check"):
+        (tmp_path / "out.log").write_text("".join(f"{line}\n" for line in lines))
+        code = run([command, str(tmp_path / "out.log"), *options])
+        return code, "".join(capsys.readouterr())
+
+    return check
+
+
+def test_violation_in_a_passed_test_cites_lines_and_code(check):
+    code, out = check(DOUBLE_VOTE)
+    assert code == 1
+    assert [line.strip() for line in out.splitlines()[:5]] == [
+        "VIOLATION  one vote per term: S1 voted for both S0 and S2 in term 1",
+        "line 6  S1: votes for S0 in term 1",
+        "line 7  S0 becomes leader of term 1",
+        "line 9  S1: clears its vote, still in term 1 (AppendEntries, raft.go:7)",
+        "line 11  S1: votes for S2 in term 1",
+    ]
+    assert "TestElection, from line 1, reported no failure" in out
+
+
+@pytest.mark.parametrize("encode", [bytes, gzip.compress])
+def test_log_is_read_from_a_pipe(monkeypatch, capsys, encode):
+    data = encode(b"\xff\n" + "\n".join(DOUBLE_VOTE).encode())
+    monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(data)))
+    assert run(["check", "-", "--json"]) == 1
+    assert [each["line"] for each in json.loads(capsys.readouterr().out)["violations"]] == [10]
+
+
+@pytest.mark.parametrize(
+    "boundary",
+    ["=== RUN   TestNext", "  ... Passed --  3.0", "--- FAIL: TestA/b", 'faultline-state {"faultline_test": "next"}'],
+)
+@pytest.mark.parametrize("lives", [(1, 2), (0, 0)])
+def test_each_test_starts_afresh(check, boundary, lives):
+    code, out = check([*election(life=lives[0]), boundary, *election(life=lives[1])])
+    assert (code, "in 2 tests" in out) == (0, True)
+
+
+def test_next_process_can_reuse_instances(check):
+    code, out = check([*election(), "ok  \traft\t3.0s", *DOUBLE_VOTE])
+    assert (code, "VIOLATION: in 1 of 2 tests" in out) == (1, True)
+
+
+def test_unmarked_test_gets_advice(check):
+    code, out = check([*election(), *election(life=2)])
+    assert (code, '"faultline_test"' in out) == (1, True)
+
+
+def test_lines_of_a_replaced_instance_are_ignored(check):
+    restart = [state(2, "candidate", 2, 2, faultline_killed=True), state(2, life=2)]
+    zombie = state(2, "leader", 1, 2)
+    assert check([*election(), *restart, zombie], "--strict")[0] == 0
+    assert check([*election(), *restart, "=== RUN   TestNext", zombie, *election(life=3)], "--strict")[0] == 0
+    assert check([*election(), zombie])[0] == 1
+
+
+def test_restart_that_loses_an_entry_is_a_warning_and_explains_a_violation(check):
+    lines = [
+        *election(log=[], commit=0),
+        state(0, "leader", 1, 0, log=[1]),
+        state(1, "follower", 1, 0, log=[1], faultline_source="AppendEntries"),
+        state(0, "leader", 1, 0, commit=1),
+        state(1, "follower", 1, 0, life=2, log=[], commit=0),
+    ]
+    code, out = check(lines)
+    assert code == 0
+    assert "at line 8, S1 appends entry 1 (AppendEntries); at line 10, S1 restarts without entry 1" in out
+    assert check(lines, "--strict")[0] == 1
+    code, out = check(
+        [*lines, state(2, "candidate", 2, 2), state(1, "follower", 2, 2, life=2), state(2, "leader", 2, 2)]
+    )
+    assert code == 1
+    assert "line 8  S1 appends entry 1 (AppendEntries)" in out
+    assert "line 10  S1 restarts without entry 1" in out
+
+
+@pytest.mark.parametrize(("life", "expected"), [(1, 1), (0, 0)])
+def test_copies_are_counted_only_if_lines_name_instances(check, life, expected):
+    lines = [*election(life=life, log=[], commit=0), state(0, "leader", 1, 0, life=life, log=[1], commit=1)]
+    assert check(lines)[0] == expected
+
+
+def test_malformed_line_cannot_cause_a_violation(check):
+    code, out = check([*election()[:4], election()[4][:40], election()[5]])
+    assert (code, "line 5: ignored a malformed" in out) == (0, True)
+
+
+def test_failed_test_without_a_violation_describes_its_end(check):
+    lines = [
+        *election(prefix="23:59:59.0 ", log=[1], commit=0),
+        state(0, "leader", 1, 0, prefix="00:00:01.0 ", log=[1, 1], commit=1),
+        "--- FAIL: TestAgree (12.00s)",
+        "    config.go:594: one(106) failed to reach agreement",
+    ]
+    code, out = check(lines)
+    assert code == 3
+    assert "S0 led term 1, and had for 12.0 s. The last commit was entry 1, 10.0 s before the end." in out
+    assert "S0 ends as leader in term 1, last entry 2 of term 1, commit 1" in out
+    assert "TestAgree, from line 1, failed: one(106) failed to reach agreement" in out
+
+
+def test_numeric_roles_are_vacuous(check):
+    code, out = check([state(0, "2", 1, 0), state(1, "2", 1, 1)])
+    assert (code, "unknown roles" in out) == (3, True)
+
+
+@pytest.mark.parametrize("line", ["Test (3A): initial election ...", "[S0] term 1", 'faultline-state {"term": 1}'])
+def test_other_input_gets_the_instructions(check, line):
+    code, out = check([line])
+    assert (code, "have each node print" in out) == (2, True)
+
+
+def test_history_with_state_lines_stays_a_history(check):
+    history = [f"INFO  jepsen.util - 0\t:{kind}\t:write\t4" for kind in ("invoke", "ok")]
+    code, out = check([*DOUBLE_VOTE, *history])
+    assert (code, "linearizable" in out) == (0, True)
+
+
+def test_debugger_shows_the_violation_and_the_users_lines(check):
+    code, out = check(DOUBLE_VOTE, "--do", "why violation", command="debug")
+    assert code == 1
+    assert "S1 voted for both S0 and S2 in term 1" in out
+    code, out = check(DOUBLE_VOTE, "--do", "to 1", "--do", "find containing heartbeat", command="debug")
+    assert "“S1 <- S0 heartbeat”" in out
+
+
+@pytest.mark.exhaustive
+def test_memory_does_not_grow_with_the_log(check, tmp_path, monkeypatch):
+    monkeypatch.setattr(journal, "_LINES_KEPT_MAX", 50)
+    check(DOUBLE_VOTE)  # imports the modules
+    peaks = []
+    for count in (1_000, 3_000):
+        lines = (f"{state(0, 'leader', 1, 0, round=number)}\n{'x' * 3_000}\n" for number in range(count))
+        (tmp_path / "long.log").write_text("".join(lines))
+        tracemalloc.start()
+        assert run(["check", str(tmp_path / "long.log")]) == 0
+        peaks.append(tracemalloc.get_traced_memory()[1])
+        tracemalloc.stop()
+    assert peaks[1] < peaks[0] + 100_000
+
+
+GO = """
+package main
+import "sync"
+type Entry struct { Term int; Command interface{} }
+type Raft struct { mu stateLock; me, role, term, vote, first, commit int; log []Entry }
+type stateLock struct { sync.Mutex; rf *Raft }
+func (l *stateLock) Unlock() { l.rf.report(); l.Mutex.Unlock() }
+func (rf *Raft) report() {
+    faultlineState(rf.me, rf.role, rf.term, rf.vote, faultlineOptions{
+        Instance: rf, Log: rf.log, First: rf.first, Commit: rf.commit, Roles: []string{"follower", "leader"}})
+}
+func (rf *Raft) Change(change func()) { rf.mu.Lock(); defer rf.mu.Unlock(); change() }
+func main() {
+    a, b := &Raft{me: 0, term: 1}, &Raft{me: 1, term: 1}
+    a.mu.rf, b.mu.rf = a, b
+    b.Change(func() { b.log = []Entry{{1, "x"}, {1, "y"}} })
+    a.Change(func() { a.role, a.commit, a.log = 1, 2, []Entry{{1, "x"}, {1, "y"}} })
+    a.Change(func() {})
+    b.Change(func() { b.first, b.commit, b.log = 2, 2, b.log[1:] })
+    b.Change(func() { b.log[0] = Entry{2, "z"} })
+}
+"""
+
+
+@needs("go")
+@pytest.mark.exhaustive
+def test_go_function_reports_only_changes_with_their_function(check, tmp_path):
+    copy_examples(tmp_path)
+    (tmp_path / "main.go").write_text(GO)
+    go = ["go", "run", "main.go", "faultline_state.go"]
+    lines = subprocess.run(go, cwd=tmp_path, check=True, capture_output=True, text=True).stderr.splitlines()
+    assert len(lines) == 4
+    code, out = check(lines)
+    assert code == 1
+    assert "S1 overwrites entry 2" in out
+    assert '"role":"leader"' in lines[1]
+    assert "(Change, main.go:12)" in out
