@@ -38,6 +38,8 @@ ALLOWED = {
     ),
     "parses the output or the errors of other software": (
         "cluster/backends/",
+        "cluster/check/states/groups.py",
+        "cluster/external/logs/journal.py",
         "cluster/external/sim/runtimes/native/gdb.py: Program received signal SIGTRAP",
         "cluster/check/formats/json_decoder.py",
         "cluster/text/documents.py",

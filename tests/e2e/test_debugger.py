@@ -12,6 +12,7 @@ from cluster.sim.setup import Setup
 from tests.e2e.terminal import Terminal
 from tests.marks import slow_except
 from tests.programs import needs
+from tests.tui.cli.debug.test_check_log import DOUBLE_VOTE
 
 pytestmark = [
     pytest.mark.exhaustive,
@@ -46,6 +47,23 @@ def test_repro_opens_at_the_violation(runtime: Path) -> None:
     try:
         t.start("debug", str(file), XDG_STATE_HOME=str(runtime / "state"))
         t.until(r"The check .* failed", r"✖ ")
+        t.press("q")
+        assert "over 1" in t.wait_for_exit()
+    finally:
+        t.close()
+
+
+def test_log_opens_with_its_story_its_lines_and_the_picture(runtime: Path) -> None:
+    file = runtime / "out.log"
+    file.write_text("\n".join(DOUBLE_VOTE))
+    t = Terminal(runtime, 120, 36)
+    try:
+        t.start("debug", str(file), XDG_STATE_HOME=str(runtime / "state"))
+        t.until(r"│ line 9 │", r"line 6  S1: votes for S0", r"“S1 <- S0 heartbeat”")
+        t.press("2")
+        t.until(r"RAFT LOGS", r"S0 LEADER")
+        t.press("m")
+        t.until(r"INSTANT REPLAY", r"S2 term")
         t.press("q")
         assert "over 1" in t.wait_for_exit()
     finally:

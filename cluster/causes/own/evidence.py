@@ -10,6 +10,7 @@ from operator import attrgetter
 from typing import Final
 
 from cluster.causes.own.diagnosis import Diagnosis
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.observed import compile_terms
@@ -61,6 +62,7 @@ class Evidence:
         has_exact_inputs: Whether the input that changed a state is known, as it is for simulated message nodes.
         unlogged_count: The number of messages above the rate limit of the router's log.
         state_violations: The first proof for each violated state check, with times that count from the trace's start.
+        story: The story of a log, which is not built from the `records`.
     """
 
     stderr: StderrIndex = field(default_factory=StderrIndex)
@@ -72,3 +74,4 @@ class Evidence:
     unlogged_count: int = 0
     diagnosis: Diagnosis | None = None
     state_violations: dict[str, StateViolated] = field(default_factory=dict)
+    story: FailureStory | None = None

@@ -219,8 +219,8 @@ class ObservedExplainer(Explainer):
         records = self.evidence.records
         # One bug often fails several checks. The first violation, where the debugger opens, has the report's story.
         is_first = check == min(records.violations, key=lambda name: records.violations[name].at_us, default="")
-        story = build_failure_story(records, self.evidence.diagnosis, "" if is_first else check)
-        if story is None:
+        story = self.evidence.story or build_failure_story(records, self.evidence.diagnosis, "" if is_first else check)
+        if story is None or not (is_first or story.check == check):
             return []
         subject = "" if story.check == check else f" of the first violation ({display_check(check)})"
         return [*format_story(story), f"Evidence{subject}, by step:"]

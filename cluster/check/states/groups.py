@@ -41,7 +41,7 @@ _NOTES_MAX: Final = 8
 # `go test -v` announces each test. Without -v, only its end shows, and 6.5840's tester prints "... Passed".
 _TEST_START: Final = re.compile(r"=== RUN +([^\s/]+)\s*$")
 _TEST_END: Final = re.compile(r"=== RUN |--- (?:PASS|FAIL|SKIP): |\.\.\. Passed --")
-_PROCESS_END: Final = re.compile(r"(?:ok|FAIL) *\t|PASS\s*$")
+_PROCESS_END: Final = re.compile(r"(?:ok|FAIL) *\t")
 
 
 @dataclass(slots=True)

@@ -11,7 +11,7 @@ from cluster.check.invariants.election_safety import ElectionSafety
 from cluster.check.states.groups import Group, GroupReader, Reading, Tally
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.external.logs.files import INSTRUCTIONS, Input
+from cluster.external.logs.files import INSTRUCTIONS
 from cluster.external.logs.journal import Journal
 from cluster.telemetry.verdict import Verdict
 from cluster.text.phrases import format_count
@@ -23,7 +23,7 @@ _DAY_US: Final[Micros] = 24 * 3_600 * SECOND
 
 
 class LogLine(NamedTuple):
-    """`at_us` is the last timestamp so far, if any. `group` has already been changed by the line."""
+    """`at_us` is the test's last timestamp so far, if any. `group` has already been changed by the line."""
 
     number: int
     text: str
@@ -36,12 +36,15 @@ def read_log(lines: Iterable[str]) -> Iterator[LogLine]:
     reader = GroupReader()
     at_us = None
     for number, text in enumerate(lines, 1):
+        group = reader.group
         reading = reader.read_line(text, number)
-        if (reading or at_us is not None) and (stamp := _TIME.search(text, 0, _PREFIX_CHARS_MAX)):
+        if reader.group is not group:  # the logs of parallel runs can be concatenated
+            at_us = None
+        if (reading is not None or at_us is not None) and (stamp := _TIME.search(text, 0, _PREFIX_CHARS_MAX)):
             time_us = round((int(stamp[1]) * 3_600 + int(stamp[2]) * 60 + float(stamp[3])) * SECOND)
             # Midnight is a step forward, and a line that is slightly late is none.
             gap_us = 0 if at_us is None else (time_us - at_us) % _DAY_US
-            gap_max_us = _DAY_US // 2 if reading else _OTHER_GAP_MAX_US
+            gap_max_us = _OTHER_GAP_MAX_US if reading is None else _DAY_US // 2
             at_us = time_us if at_us is None else at_us + (gap_us if gap_us < gap_max_us else 0)
         yield LogLine(number, text, at_us, reader.group, reading)
 
@@ -51,7 +54,7 @@ class LogReport:
     """The results of all tests that have state lines.
 
     Attributes:
-        shown: The first test with a violation, or else the first that failed, or else the last.
+        shown: The first test with a violation, or else the first that failed or lost state, or else the last.
         warnings: The first text of each code.
         first_loss, loss_count: The restarts that lost state.
     """
@@ -70,14 +73,15 @@ class LogReport:
         self.failed_count += test.has_failed
         if not test.group.names:
             return
-        if not self.shown.violations and (test.violations or not self.shown.has_failed):
+        if _rank(test) > _rank(self.shown) or not _rank(self.shown):
             self.shown = test
         self.test_count += 1
         self.violated_count += bool(test.violations)
         self.checks.add(test.group)
-        if test.losses:
-            self.first_loss = self.first_loss or test.describe_loss()
-            self.loss_count += len(test.losses)
+        if test.losses and not self.first_loss:
+            change, restart = test.describe_loss().lines
+            self.first_loss = f"at {change.time}, {change.text}; at {restart.time}, {restart.text}"
+        self.loss_count += len(test.losses)
 
     def list_warnings(self) -> list[str]:
         # Not a violation: a test can copy a node's disk just before the node's last step.
@@ -97,14 +101,19 @@ class LogReport:
             return Verdict.UNKNOWN, f"no invariant was violated, but {format_count(self.failed_count, 'test')} failed"
         if not self.checks.counts[ElectionSafety.name]:
             return Verdict.VACUOUS, "no state line named a leader and its term"
-        return Verdict.PASS, "no invariant was violated"
+        caveat = " (with warnings; --strict makes them failures)" if self.list_warnings() else ""
+        return Verdict.PASS, f"no invariant was violated{caveat}"
 
 
-def check_log(source: Input) -> LogReport:
+def _rank(test: Journal) -> int:
+    return 3 if test.violations else 2 if test.has_failed else 1 if test.losses else 0
+
+
+def check_log(name: str, lines: Iterable[str]) -> LogReport:
     """Raise `UsageError` if no state line names its node."""
     test = Journal(Group("", is_whole_cluster=True), 1)
     report = LogReport(test)
-    for line in read_log(source.read_lines()):
+    for line in read_log(lines):
         if line.group is not test.group:
             report.add_test(test)
             test = Journal(line.group, line.number)
@@ -119,5 +128,5 @@ def check_log(source: Input) -> LogReport:
     report.add_test(test)
     if not report.test_count:
         problem = next(iter(report.warnings.values()), "no node reports its state")
-        raise UsageError(f"{source.name}: {problem}; {INSTRUCTIONS}")
+        raise UsageError(f"{name}: {problem}; {INSTRUCTIONS}")
     return report

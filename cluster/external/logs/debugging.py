@@ -37,7 +37,7 @@ class LogRun(ObservedRun):
     """The test that `faultline check` shows. Every line has a time of its own. `notice` says what is left out."""
 
     def __init__(self, source: Input) -> None:
-        report = check_log(source)
+        report = check_log(source.name, source.read_lines())
         test = self.test = report.shown
         super().__init__(_build_opening(test), over=True)
         last = (
@@ -52,13 +52,14 @@ class LogRun(ObservedRun):
         self._states: dict[NodeId, tuple[int, ProgramState]] = {}  # with their epochs
         self._add_lines(islice(read_log(source.read_lines()), self._first_line - 1, last))
         self.merge_until(self._times[-1])
+        self._evidence.story = self.build_story()
 
     @property
     def nodes(self) -> tuple[str, ...]:
         return self.opened.nodes
 
     def build_story(self) -> FailureStory:
-        story = self.test.story or self.test.describe_end()
+        story = self.test.describe()
         return replace(story, lines=tuple(replace(line, at_us=self._find_time(line.at_us)) for line in story.lines))
 
     def find_line(self, step: int) -> int:
@@ -73,11 +74,9 @@ class LogRun(ObservedRun):
             at_us = self._times[-1] if self._times else 0
             if line.at_us is None:
                 at_us += MS
-            elif line.reading or origin_us is not None:  # an earlier time can be that of the previous test
-                origin_us = line.at_us - at_us if origin_us is None else origin_us
-                at_us = max(at_us + 1, line.at_us - origin_us)
             else:
-                at_us += 1
+                origin_us = line.at_us - at_us - 1 if origin_us is None else origin_us
+                at_us = max(at_us + 1, line.at_us - origin_us)
             self._times.append(at_us)
             if line.reading is None:
                 self._add_text(line.text, at_us)
@@ -98,7 +97,7 @@ class LogRun(ObservedRun):
         if epoch != last_epoch:
             last = ProgramState()
             for change in ("down", "up") if last_epoch else ("up",):
-                self.add_event(ProcessChanged(at_us, node, change, 0, epoch, "new instance"))
+                self.add_event(ProcessChanged(at_us, node, change, 0, epoch, "a new instance replaces it"))
         if event := state.describe_change(last, at_us, node, epoch):
             self.add_event(event)
 

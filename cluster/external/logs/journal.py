@@ -148,10 +148,12 @@ class Journal:
         remark = " ".join(text for text, is_marked in advice if is_reset and not is_marked)
         return self._display(replace(proof, lines=(*lines, *proof.lines), remark=remark))
 
-    def describe_loss(self) -> str:
-        """Describe the first restart that lost state."""
-        change, restart = self._display(FailureStory("", "", self.losses[0])).lines
-        return f"at {change.time}, {change.text}; at {restart.time}, {restart.text}"
+    def describe(self) -> FailureStory:
+        """Return the story that says most about the test."""
+        return self.story or (self.describe_loss() if self.losses and not self.has_failed else self.describe_end())
+
+    def describe_loss(self) -> FailureStory:
+        return self._display(FailureStory("", "A restart lost state, so a persist may be missing.", self.losses[0]))
 
     def describe_end(self) -> FailureStory:
         """Say who led and what was committed at the end of the test, and show each node's last state."""
@@ -169,7 +171,7 @@ class Journal:
             parts.append(f"The last commit was entry {self._highest_commit}{age}")
         elif any("commit" in state.known for state in self._states.values()):
             parts.append("Nothing was committed")
-        lines = [*list(self._elections)[-_SHOWN_MAX:], *filter(None, [self._last_commit])]
+        lines = [*list(self._elections)[-min(_SHOWN_MAX, count or 1) :], *filter(None, [self._last_commit])]
         lines += [_describe(state, f"ends as {_summarize(state)}") for state in self._states.values()]
         return self._display(FailureStory("", f"{'. '.join(parts)}.", tuple(lines)), has_places=False)
 

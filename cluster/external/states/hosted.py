@@ -15,7 +15,7 @@ from cluster.core.types import Micros, NodeId, Role, is_node_id
 from cluster.telemetry.reported_state import HOSTED_FIELD, ID_FIELD, to_raft_role
 from cluster.telemetry.server_names import substitute_names
 
-_REPLAYED_MAX: Final = 1_000  # several nodes show within their first lines
+_REPLAYED_MAX: Final = 100  # several nodes show within their first lines
 
 
 class HostedNodes:
@@ -33,8 +33,9 @@ class HostedNodes:
 
     def observe(self, line: str, update: dict[str, Any], at_us: Micros) -> list[Reading]:
         """Look at a state line of the host. If it shows a second node, become active and read all lines so far."""
-        self._earlier.append((line, at_us))
         own_id = read_name(update.get(ID_FIELD))
+        if own_id or TEST_FIELD in update:
+            self._earlier.append((line, at_us))
         instance = update.get(INSTANCE_FIELD)
         has_restarted = None not in (instance, self._instance) and instance != self._instance
         self._instance = self._instance if instance is None else instance

@@ -14,6 +14,7 @@ from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from tui.cli.debug.check_progress import ProgressPrinter
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row
@@ -21,7 +22,11 @@ from tui.cli.script_report import Row
 
 def check_and_print_log(source: Input, *, is_strict: bool, as_json: bool) -> tuple[Verdict, dict[str, Any]]:
     """Return the verdict. With `as_json`, also return the report; otherwise, print it."""
-    report = check_log(source)
+    progress = ProgressPrinter(source.name)
+    try:
+        report = check_log(source.name, progress.track_lines(source.read_lines()))
+    finally:
+        progress.end()
     verdict, reason = report.decide(is_strict=is_strict)
     if as_json:
         return verdict, _build_document(report, verdict)
@@ -31,7 +36,7 @@ def check_and_print_log(source: Input, *, is_strict: bool, as_json: bool) -> tup
     if test.has_failed and not test.story:
         lines = style.format_story(test.describe_end(), "FAILED")
     rows = _list_rows(report, source)
-    if lines and not source.is_copy:
+    if (lines or test.losses) and not source.is_copy:
         rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(source.name)}"))
     rows.append(("verdict", ": ".join(filter(None, (verdict.upper(), reason)))))
     print(TerminalText("\n".join([*lines, *style.format_rows((label, mask_controls(text)) for label, text in rows)])))
@@ -45,7 +50,7 @@ def _list_rows(report: LogReport, source: Input) -> list[Row]:
     if test.story or test.has_failed:
         result = ": ".join(filter(None, ("failed", test.message))) if test.has_failed else "reported no failure"
         rows.append(("test", f"{test.test or 'the test'}, from line {test.first_line}, {result}"))
-    else:
+    elif not test.losses:
         rows.append(("last test", test.describe_end().headline))
     rows += [
         ("violation", f"line {each.at_us}: {display_check(each.check_name)}: {test.name_nodes(each.evidence)}")
@@ -70,7 +75,7 @@ def _build_document(report: LogReport, verdict: Verdict) -> dict[str, Any]:
             {"check": each.check_name, "line": each.at_us, "evidence": test.name_nodes(each.evidence)}
             for each in test.violations
         ],
-        "story": (test.story or test.describe_end()).document(),
+        "story": test.describe().document(),
         "checked": report.checks.counts,
         "unchecked": report.checks.gaps,
         "warnings": report.list_warnings(),

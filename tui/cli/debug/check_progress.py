@@ -42,6 +42,12 @@ class ProgressPrinter(CheckObserver):
         if count > _RECORDS_PER_CLOCK_READ:
             self._report(f"sorting {count:,} records")
 
+    def track_lines(self, lines: Iterator[str]) -> Iterator[str]:
+        for count, line in enumerate(lines, 1):
+            if count % _RECORDS_PER_CLOCK_READ == 0:
+                self._report(f"{count:,} lines checked")
+            yield line
+
     def start_register_check(self, operations: int) -> Callable[[int, int], None]:
         """Return the checker's progress callback, which takes the operations checked and the search steps so far."""
 

@@ -253,7 +253,7 @@ def command(
     elif not program and (log := _open_log(target)):
         _reject_options(ctx, "cannot be used with a log")
         debugger = ReadOnlyDebugger(log, _write_output_file)
-        debugger.step = 0 if log.violation else log.steps_available
+        debugger.step = 0 if log.violation else log.step_at_host_time(log.build_story().lines[-1].at_us)
         debugger.read_only_reason = "a log cannot be run again"
         source = " ".join(filter(None, (target, mask_controls(log.test.test))))
         recording_warnings = [RunWarning(INCOMPLETE_FILE, log.notice)] if log.notice else []

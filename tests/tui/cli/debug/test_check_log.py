@@ -95,6 +95,7 @@ def test_lines_of_a_replaced_instance_are_ignored(check):
     zombie = state(2, "leader", 1, 2)
     assert check([*election(), *restart, zombie], "--strict")[0] == 0
     assert check([*election(), *restart, "=== RUN   TestNext", zombie, *election(life=3)], "--strict")[0] == 0
+    assert "tests" not in check([*election(), "PASS", election()[-1]])[1]
     assert check([*election(), zombie])[0] == 1
 
 
@@ -157,18 +158,17 @@ def test_other_input_gets_the_instructions(check, line):
 def test_history_with_state_lines_stays_a_history(check):
     history = [f"INFO  jepsen.util - 0\t:{kind}\t:write\t4" for kind in ("invoke", "ok")]
     code, out = check([*DOUBLE_VOTE, *history])
-    assert (code, "linearizable" in out) == (0, True)
+    assert (code, "LINEARIZABLE" in out) == (0, True)
 
 
 def test_debugger_shows_the_violation_and_the_users_lines(check):
     code, out = check(DOUBLE_VOTE, "--do", "why violation", command="debug")
     assert code == 1
-    assert "S1 voted for both S0 and S2 in term 1" in out
+    assert "line 9  S1: clears its vote" in out
     code, out = check(DOUBLE_VOTE, "--do", "to 1", "--do", "find containing heartbeat", command="debug")
     assert "“S1 <- S0 heartbeat”" in out
 
 
-@pytest.mark.exhaustive
 def test_memory_does_not_grow_with_the_log(check, tmp_path, monkeypatch):
     monkeypatch.setattr(journal, "_LINES_KEPT_MAX", 50)
     check(DOUBLE_VOTE)  # imports the modules
@@ -208,7 +208,6 @@ func main() {
 
 
 @needs("go")
-@pytest.mark.exhaustive
 def test_go_function_reports_only_changes_with_their_function(check, tmp_path):
     copy_examples(tmp_path)
     (tmp_path / "main.go").write_text(GO)
