@@ -92,7 +92,7 @@ HELP_SECTIONS = {
     "Recordings and histories": {
         "replay": "Replay a recording, with pause, step and seek.",
         "export": "Export a recording as JSON Lines.",
-        "check": "Check client histories for consistency anomalies.",
+        "check": "Check client histories, or the log of a Raft's tests.",
     },
     "Setup and tools": {
         "doctor": "Check this machine for missing requirements.",

@@ -59,6 +59,8 @@ class ReportAdvice:
             notes.append(f"Raft's checks ignore some of the fields; to have them checked, rename {renames}")
         if Role.LEADER not in self._roles and (roles := sorted(self._roles - _RAFT_ROLES)):
             notes.append(f"unknown roles count as followers: {', '.join(roles)}; report leader, candidate or follower")
+            if roles[0].isdigit():
+                notes.append("to name the values of a Go iota, pass the option Roles to faultlineState")
         if self._reporters and (silent := [node for node in self._nodes if node not in self._reporters]):
             notes.append(f"the state checks did not cover {join_words(silent)}, which reported no state")
         if self._has_lost_prefix:

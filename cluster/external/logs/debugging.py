@@ -51,7 +51,7 @@ class LogRun(ObservedRun):
         self._times = array("q")  # of the lines from `_first_line` on
         self._states: dict[NodeId, tuple[int, ProgramState]] = {}  # with their epochs
         self._add_lines(islice(read_log(source.read_lines()), self._first_line - 1, last))
-        self.merge_until(self._times[-1])
+        self.merge_until(self._times[-1] + 1)
         self._evidence.story = self.build_story()
 
     @property
@@ -76,12 +76,14 @@ class LogRun(ObservedRun):
                 at_us += MS
             else:
                 origin_us = line.at_us - at_us - 1 if origin_us is None else origin_us
-                at_us = max(at_us + 1, line.at_us - origin_us)
+                at_us = max(at_us + 2, line.at_us - origin_us)  # a kill follows its line
             self._times.append(at_us)
             if line.reading is None:
                 self._add_text(line.text, at_us)
             elif line.reading.node:
                 self._add_state(line, line.reading.node, at_us)
+                if line.reading.is_killed:
+                    self.add_event(ProcessChanged(at_us + 1, line.reading.node, "down", 0, 0, "killed by the test"))
                 for violation in line.reading.violations:
                     self._add_violation(violation)
 

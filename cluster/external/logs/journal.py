@@ -60,6 +60,7 @@ class Journal:
         self.has_failed = False
         self.message = ""
         self._states: dict[NodeId, RaftState] = {}  # without the changes of a killed instance
+        self._kills: dict[NodeId, StoryLine] = {}
         self._restarts: dict[NodeId, StoryLine] = {}
         self._append_lines: dict[NodeId, dict[int, int]] = {}  # by index
         self._elections = deque[StoryLine](maxlen=_EVENTS_KEPT_MAX)
@@ -93,6 +94,10 @@ class Journal:
                 self._add_restart(step.after)
             if not reading.is_killed:
                 self._add_step(step)
+        if reading.is_killed:
+            self._kills.setdefault(
+                reading.node, StoryLine(number, "state", (reading.node,), f"{reading.node} is killed")
+            )
         self.violations += reading.violations
         if self.violations and self.story is None:
             self.story = self._build_story(self.violations[0])
@@ -110,6 +115,7 @@ class Journal:
             self._last_commit = _describe(state, f"commits entry {state.commit}")
 
     def _add_restart(self, new: RaftState) -> None:
+        self._kills.pop(new.node, None)
         restart = self._restarts[new.node] = _describe(new, "restarts", "repair")
         old = self._states.get(new.node, new)
         known = old.known & new.known
@@ -158,7 +164,10 @@ class Journal:
     def describe_end(self) -> FailureStory:
         """Say who led and what was committed at the end of the test, and show each node's last state."""
         has_times = self._start_us is not None
-        leaders = [state for state in self._states.values() if state.led_term is not None]
+        # A test ends by killing all nodes, which says nothing about its failure.
+        kills = {node: line for node, line in self._kills.items() if self._find_age_us(line) > SECOND}
+        states = [state for node, state in self._states.items() if node not in kills]
+        leaders = [state for state in states if state.led_term is not None]
         leader = max(leaders, key=lambda state: state.term, default=None)
         parts = [f"At its end, {leader.node} led term {leader.term}" if leader else "At its end, no node led"]
         ages_us = list(map(self._find_age_us, self._elections)) if has_times else []
@@ -171,8 +180,12 @@ class Journal:
             parts.append(f"The last commit was entry {self._highest_commit}{age}")
         elif any("commit" in state.known for state in self._states.values()):
             parts.append("Nothing was committed")
-        lines = [*list(self._elections)[-min(_SHOWN_MAX, count or 1) :], *filter(None, [self._last_commit])]
-        lines += [_describe(state, f"ends as {_summarize(state)}") for state in self._states.values()]
+        lines = [
+            *list(self._elections)[-min(_SHOWN_MAX, count or 1) :],
+            *filter(None, [self._last_commit]),
+            *kills.values(),
+        ]
+        lines += [_describe(state, f"ends as {_summarize(state)}") for state in states]
         return self._display(FailureStory("", f"{'. '.join(parts)}.", tuple(lines)), has_places=False)
 
     def _find_age_us(self, line: StoryLine) -> Micros:

@@ -41,7 +41,7 @@ class StatedRoles:
     def explain_vacuity(self, waited_us: Micros) -> str:
         """Return why no election was checked, or "". `waited_us` is 0 unless the run has waited for one."""
         if self._uses_state_function and all(map(str.isdigit, self.seen)):
-            return "no state line names its role, so no election was checked; in Go, set the option Roles"
+            return "no state line names its role, so no election was checked"
         # Followers alone may be the replicas of a primary that prints no state.
         holds_elections = self._uses_state_function or any(role.endswith(Role.CANDIDATE) for role in self.seen)
         # Any other role may be the program's word for its leader.

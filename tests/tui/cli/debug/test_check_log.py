@@ -144,9 +144,15 @@ def test_failed_test_without_a_violation_describes_its_end(check):
     assert "TestAgree, from line 1, failed: one(106) failed to reach agreement" in out
 
 
+@pytest.mark.parametrize(("killed_s", "expected"), [(1, "no node led"), (9, "S0 led term 1")])
+def test_killed_node_does_not_lead_unless_the_test_was_ending(check, killed_s, expected):
+    kill = state(0, "leader", 1, 0, prefix=f"10:00:0{killed_s} ", faultline_killed=True)
+    assert expected in check([*election(prefix="10:00:00 "), kill, "--- FAIL: TestA (9.00s)"])[1]
+
+
 def test_numeric_roles_are_vacuous(check):
     code, out = check([state(0, "2", 1, 0), state(1, "2", 1, 1)])
-    assert (code, "unknown roles" in out) == (3, True)
+    assert (code, "the option Roles" in out) == (3, True)
 
 
 @pytest.mark.parametrize("line", ["Test (3A): initial election ...", "[S0] term 1", 'faultline-state {"term": 1}'])

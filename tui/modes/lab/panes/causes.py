@@ -26,8 +26,9 @@ def explain_stopped_process(view: ClusterView, name: NodeId) -> str:
     node = view.nodes.get(name)
     if node is None:
         return "unknown"
-    since = duration(time_in_process_state_us(view, node))
-    causes = {"down": f"down for {since}", "paused": f"paused for {since}", "starting": "still starting"}
+    since_us = time_in_process_state_us(view, node)
+    since = f" for {duration(since_us)}" if since_us else ""  # the debugger's views have no times
+    causes = {"down": f"down{since}", "paused": f"paused{since}", "starting": "still starting"}
     return causes.get(node.process, "")
 
 
