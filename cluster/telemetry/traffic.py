@@ -196,7 +196,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
         state_checks: How many cases each check of the nodes' reported state has examined.
         state_notes: Advice on how the state is reported.
         state_gaps: What each of the other checks of that state has lacked so far, and the unsupported operations.
-        answered: With a server file's own checks, how many of the application's requests got a response.
+        answered: With a server file's own checks, how many of the application's requests got a response other than an error.
     """
 
     at_us: Micros

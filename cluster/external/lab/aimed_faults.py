@@ -65,7 +65,7 @@ class AimedFaults:
 
         def build_request(number: int) -> control.ArmFault:
             self._waiting[number] = _Waiting(command, issuer, text)
-            return control.ArmFault(number, targets, command.after, isinstance(command, model.LoseResponse))
+            return control.ArmFault(number, targets, command.after, command.verb)
 
         armed = lab.router.request(build_request)
         self._announce()

@@ -381,7 +381,7 @@ class UserNodeCheckers(Checkers):
             whose = " from the drivers" if self._kind.drivers else ""
             count = f"only {format_count(answered, 'request')}{whose} got" if answered else f"no request{whose} got"
             advice = "" if self._is_simulated else ", and only those to a {PORT.proxy} port count"
-            return f"{count} a response; at least {SUCCESSES_MIN} are needed{advice}"
+            return f"{count} a response other than an error; at least {SUCCESSES_MIN} are needed{advice}"
         if not self._options.workload:
             return self.election_failure or self._describe_missing_fault()
         if self._unsupported:

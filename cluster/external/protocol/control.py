@@ -162,7 +162,7 @@ class ArmFault(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request_id: int
     targets: tuple[NodeId, ...]
     pattern: str
-    loses_response: bool
+    verb: str  # "pause", "crash" or "lose-response"
 
 
 class DisarmFaults(msgspec.Struct, frozen=True, array_like=True, tag=True):

@@ -32,7 +32,7 @@ class LinkCounters(msgspec.Struct):
 
     Attributes:
         reads: The chunks read from the source, which approximate its messages.
-        responses: The chunks that followed a request, on TCP connections that the target opened.
+        responses: The chunks that followed a request, on TCP connections that the target opened, less decoded errors.
         sent_bytes: The bytes read from the source, including those that a fault holds or delays.
         held_bytes: The bytes that a partition held, even if they were delivered later.
         connections: The connections that the source opened to the target.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -83,14 +84,26 @@ class RequestTap:
         fault = next((each for each in self._armed if node in each.targets and write.matches(each.pattern)), None)
         if fault is None:
             return
-        self._armed.remove(fault)
-        if fault.loses_response:
-            connection.reader.lose_response()
+        self.report(has_struck=True)
+        trigger = partial(self._trigger, fault, connection, write)
+        if fault.verb == "lose-response":
+            connection.reader.lose_response(trigger)
+        elif fault.verb == "crash":  # it waits for the response too, or else a blocking `BRPOP` would not take a job
+            connection.on_response = trigger
         else:
+            trigger()
+
+    def _trigger(self, fault: control.ArmFault, connection: DecodedConnection, write: Write) -> bool:
+        """Return False if the fault was cancelled, or has struck at another request meanwhile."""
+        if fault not in self._armed:
+            return False
+        self._armed.remove(fault)
+        if fault.verb != "lose-response":
             self._held[fault.request_id] = connection
             connection.hold_responses(1)
-        self.report(has_struck=True)
+        node = connection.forward.counters.source
         self._send(control.FaultTriggered(fault.request_id, node, write.describe_point(), write.request))
+        return True
 
     def report(self, *, has_struck: bool = False) -> None:
         """Report the new records. The rate limit does not apply to the requests that precede a fault."""
@@ -127,9 +140,10 @@ class DecodedConnection(ServerConnection):
     def __init__(self, tap: RequestTap, *arguments: Any, is_identified: bool) -> None:
         super().__init__(*arguments, is_identified=is_identified)
         source = self.forward.counters.source
-        self.reader = tap.log.open(ALL_CLIENTS if source == CLIENT else source, self.entrance.route.server)
+        self.reader = tap.log.open(ALL_CLIENTS if source == CLIENT else source, self.backward.counters)
         self._tap = tap
         self._holds = 0
+        self.on_response: Callable[[], object] | None = None  # called once, before the target's next data is relayed
 
     def hold_responses(self, change: int) -> None:
         self._holds += change
@@ -143,6 +157,9 @@ class DecodedConnection(ServerConnection):
     def on_data(self, end: RelayEnd, data: bytes) -> None:
         if end is self.caller_end and (write := self.reader.read_sent(data, self.now_us())):
             self._tap.handle_write(self, write)
+        elif end is self.target_end and (on_response := self.on_response):
+            self.on_response = None
+            on_response()
         super().on_data(end, data)
 
     def deliver(self, end: RelayEnd, data: bytes) -> None:

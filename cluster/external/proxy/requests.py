@@ -1,7 +1,8 @@
 """Records the requests of an application, and finds those at which a fault is aimed, in real and in virtual time.
 
 An *aimed* fault, such as `crash api after "COMMIT"`, waits until one of its targets sends a request that matches its
-pattern. It then strikes that target alone, once, before the target can read the response.
+pattern. It then strikes that target alone, once, before the target can read the response. A pause begins at once. The
+other faults wait until the response arrives, so the request has taken effect.
 
 A pattern matches if it occurs in the shapes (see `cluster.net.decoding`) of one write. Case, spacing and quotes do not
 matter, a number matches any number, and `…` stands for any text.
@@ -19,6 +20,7 @@ from msgspec.structs import replace
 
 from cluster.commands.normalization import normalize_characters
 from cluster.core.types import Micros
+from cluster.external.proxy.links import LinkCounters
 from cluster.net.decoding.connection import ConnectionDecoder
 from cluster.telemetry.traffic import REQUESTS_PER_EVENT_MAX, RequestLoss, RequestRecord, RequestsLogged
 
@@ -83,9 +85,10 @@ class RequestLog:
         self.request_ids = itertools.count(1)
         self._changed: dict[int, RequestRecord] = {}
 
-    def open(self, source: str, target: str) -> RequestReader:
+    def open(self, source: str, responses: LinkCounters) -> RequestReader:
+        """Follow a new connection. `responses` has the counters of the link back to `source`."""
         decoder = ConnectionDecoder(self._keeps_values, self._passwords)
-        return RequestReader(self, decoder, next(self._connection_ids), source, target)
+        return RequestReader(self, decoder, next(self._connection_ids), source, responses)
 
     def add(self, record: RequestRecord) -> None:
         if self._is_recording:
@@ -100,12 +103,14 @@ class RequestLog:
 class RequestReader:
     """Follows one connection at its calling end. It leaves out routine requests, such as `PING`."""
 
-    def __init__(self, log: RequestLog, decoder: ConnectionDecoder, connection: int, source: str, target: str) -> None:
+    def __init__(
+        self, log: RequestLog, decoder: ConnectionDecoder, connection: int, source: str, responses: LinkCounters
+    ) -> None:
         self._log = log
         self._decoder = decoder
         self._connection = connection
         self._source = source
-        self._target = target
+        self._responses = responses
         self._pending: dict[int, RequestRecord] = {}  # by their numbers on the connection
         self._previous_shape = ""
         self._loss: RequestLoss = ""
@@ -123,7 +128,7 @@ class RequestReader:
                 next(self._log.request_ids),
                 self._connection,
                 self._source,
-                self._target,
+                self._responses.source,
                 request.text,
                 request.shape,
                 now_us,
@@ -136,7 +141,7 @@ class RequestReader:
         elif shapes[0].upper().rstrip(";") in _COMMITS and self._previous_shape:
             shapes.insert(0, self._previous_shape)
         self._previous_shape = shapes[-1]
-        return Write(tuple(shapes), record.id)
+        return Write(tuple(shapes), self._pending[self._last_number].id)
 
     def lose_response(self, confirm: Callable[[], bool] = lambda: True) -> None:
         """Doom the response to the last write. `confirm` is called when it begins, and can still spare it."""
@@ -150,6 +155,8 @@ class RequestReader:
         if is_doomed:
             self.close(now_us)
             self._loss = "response"
+        # An application that rejects every request has done no work that a check could test.
+        self._responses.responses -= any(event.is_error and event.kind == "answered" for event in events)
         for event in events:
             if event.kind == "answered" or (self._loss and event.kind == "responding"):
                 self._end(event.request.number, now_us, event.result, event.is_error)

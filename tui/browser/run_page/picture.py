@@ -49,7 +49,7 @@ def _list_steps(line: StoryLine, headline: str, names: Mapping[str, str], run: T
     ends = [names.get(node, node) for node in line.nodes]
     receiver = ends[0] if len(ends) == 1 else ""
     if request := line.request:
-        yield Step(at_s, line.label, *ends[:2])
+        yield Step(at_s, line.label, ends[0], ends[1])
         if request.result:
             result = request.result[:_RESULT_CHARS_MAX] + "…" * (len(request.result) > _RESULT_CHARS_MAX)
             is_lost = bool(request.loss)

@@ -76,8 +76,8 @@ def build_failure_story(
     if is_application_check and not named:  # without a clue, a longer fault is the likelier one
         ranked.sort(key=lambda fault: (focus.rate(fault), fault.line.at_us - fault.ended_us))
     faults = _select_faults(context, focus, ranked, diagnosis)
-    if not diagnosis.runs and any(map(requests.is_interrupted_by, faults)):  # the others are only counted
-        faults = list(filter(requests.is_interrupted_by, faults))
+    interrupting = [each for each in faults if requests.is_interrupted_by(each) and focus.rate(each) <= Rating.DIRECT]
+    faults = faults if diagnosis.runs else interrupting or faults  # the others are only counted
     roles = _list_roles(context, focus, proof)
     lines = [line for fault in faults for line in _describe_fault(fault, focus, proof)]
     request_lines, request_remark = requests.describe_all(faults)

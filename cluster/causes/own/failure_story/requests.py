@@ -27,7 +27,7 @@ from cluster.text.durations import format_duration
 
 REQUESTS_MAX: Final = 7  # most take two rows, and the story must fit on a screen
 _ID_REQUESTS_MAX = 5
-_WRITES_MAX = 2  # before a fault of the database
+_WRITES_MAX = 2  # on one side of a fault
 _SLOW_US: Micros = SECOND  # such a response has waited for something, as for a row's lock
 _SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`
 _NEARBY_US: Micros = 3 * SECOND  # an earlier or later request belongs to other work
@@ -130,6 +130,7 @@ class RequestStory:
         struck = {fault: self._find_struck(fault) for fault in faults}
         chosen = dict.fromkeys([*filter(None, struck.values()), *self._named])
         for fault in faults[:1]:
+            chosen |= dict.fromkeys(self._list_sequels(fault))
             if not self.is_interrupted_by(fault):  # otherwise the requests with the ID already show what it did
                 around = [each for each in self._list_around(fault, struck[fault]) if each not in chosen]
                 chosen |= dict.fromkeys(around[: max(0, REQUESTS_MAX - len(chosen))])
@@ -140,6 +141,13 @@ class RequestStory:
             share = "all" if count >= self._named_count else f"{count} of the {self._named_count}"
             remark = f"These include {share} recorded requests with {self._id}."
         return [self._describe(each, shown, each.sent_us) for each in shown], remark
+
+    def _list_sequels(self, fault: Fault) -> list[RequestRecord]:
+        """Return the first writes after a fault that name the same thing by another ID, such as a delivery tag."""
+        aliases = {alias for each in self._named for alias in _LONG_ID.findall(each.text)}
+        later = (each for each in self._requests if each.sent_us > fault.line.at_us and each not in self._named)
+        found = [each for each in later if _is_write(each) and not aliases.isdisjoint(_LONG_ID.findall(each.text))]
+        return found[:_WRITES_MAX] if len(found) <= _SAME_SHAPE_MAX else []
 
     def _find_struck(self, fault: Fault) -> RequestRecord | None:
         ids = {crash.request for crash in fault.crashes}

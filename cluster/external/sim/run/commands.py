@@ -258,7 +258,9 @@ class CommandRunner(Generic[_StrikerT]):
         """Return None if the fault waits for a request or a crash point."""
         if isinstance(command, model.LoseResponse) or (isinstance(command, model.Aimable) and command.after):
             if not any(each.execution.line == execution.line for each in self.aimed):  # an `every` waits only once
-                self.aimed.append(AimedFault(command.resolved(roster), execution))
+                # The request chooses the node, since a random one might never send it.
+                aimed = replace(command, targets=("all",)) if command.has_random_target else command
+                self.aimed.append(AimedFault(aimed.resolved(roster), execution))
             return None
         # A server's strike after a write must not wait. `PointStriker` has the crashes that do.
         has_crash_points = self._setup.simulates_disk and kind_of(self._setup.options.servers).has_crash_points

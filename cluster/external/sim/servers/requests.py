@@ -163,8 +163,8 @@ class RequestStriker:
         return replace(setup, faults=tuple(line.text for line in lines))
 
     def _follow(self, endpoint: Endpoint) -> None:
-        if endpoint.destination != endpoint.machine and endpoint.destination in self._setup.nodes:
-            endpoint.reader = self.log.open(endpoint.machine, endpoint.destination)
+        if endpoint.incoming.source != endpoint.machine and endpoint.incoming.source in self._setup.nodes:
+            endpoint.reader = self.log.open(endpoint.machine, endpoint.incoming)
             endpoint.on_request = partial(self._visit, endpoint.machine, endpoint.reader)
 
     def _visit(self, node: NodeId, reader: RequestReader, write: Write) -> None:

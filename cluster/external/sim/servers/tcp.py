@@ -75,7 +75,7 @@ class Endpoint:
         self._clock = wires.loop.clock
         self._link, self._return_link = self._shared_links = links
         self.machine = self._link.counters.source
-        self.destination = self._link.counters.target
+        self.incoming = self._return_link.counters
         self.reader: RequestReader | None = None
         self.on_request: Callable[[Write], None] = lambda _: None
         self.receiver: Receiver | None = receiver

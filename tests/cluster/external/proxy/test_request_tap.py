@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cluster.external.proxy import request_tap
+from cluster.external.proxy.links import LinkCounters
 from cluster.telemetry.traffic import ALL_CLIENTS
 
 
@@ -14,7 +15,7 @@ def open_tap(monkeypatch):
 
 def test_rate_limit_spares_other_shapes_outcomes_and_struck_requests(monkeypatch):
     tap, reports = open_tap(monkeypatch)
-    reader = tap.log.open("n2", "n1")
+    reader = tap.log.open("n2", LinkCounters("n1", "n2"))
     reader.read_sent(b"GET /poll HTTP/1.1\r\n\r\n" * (request_tap.SHAPE_REQUESTS_PER_S_MAX + 5), 1)
     reader.read_sent(b"GET /pay HTTP/1.1\r\n\r\n", 1)
     tap.report()
@@ -27,7 +28,7 @@ def test_rate_limit_spares_other_shapes_outcomes_and_struck_requests(monkeypatch
 
 def test_setup_steps_and_checks_are_not_reported(monkeypatch):
     tap, reports = open_tap(monkeypatch)
-    reader = tap.log.open(ALL_CLIENTS, "n1")
+    reader = tap.log.open(ALL_CLIENTS, LinkCounters("n1", ALL_CLIENTS))
     for path in ("setup", "work", "check"):
         tap.logs_clients = path == "work"
         reader.read_sent(f"GET /{path} HTTP/1.1\r\n\r\n".encode(), 1)

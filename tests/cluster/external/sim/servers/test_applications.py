@@ -100,7 +100,7 @@ def test_run_is_vacuous_if_only_the_workers_get_responses(run):
     outcome = run(describe_shop(poller + check_table("true", "true"), driver="pass"))
     assert (outcome.verdict, outcome.reason) == (
         "vacuous",
-        "no request from the drivers got a response; at least 10 are needed",
+        "no request from the drivers got a response other than an error; at least 10 are needed",
     )
 
 
@@ -228,3 +228,9 @@ def test_password_of_the_file_is_masked_in_a_request_and_its_result(tmp_path):
         run_program(launcher, choose_setup(plan, 0), records.add)
     [request] = records.requests.values()
     assert (request.text, request.shape, request.result) == (f"GET /a/{MASK}", f"GET /a/{MASK}", f"200 {MASK}")
+
+
+def test_application_that_rejects_every_request_is_vacuous(run, tmp_path):
+    (tmp_path / "shop.py").write_text((EXAMPLES_DIR / "shop.py").read_text().replace("(201)", "(500)"))
+    outcome = run((EXAMPLES_DIR / "shop.toml").read_text())
+    assert (outcome.verdict, outcome.answered) == ("vacuous", 0)
