@@ -199,6 +199,7 @@ def _sweep(
     totals = ProgramTotals()
     is_brief = not (options["as_json"] or options["details"])
     previewed: set[tuple[str, str]] = set()
+    names = program.launcher.kind.names
 
     def follow(running: ProgramTotals) -> None:
         nonlocal totals
@@ -217,7 +218,9 @@ def _sweep(
         parts = [f"{elapsed_s:.0f} s", totals.activity, totals.detail]
         if options["explore"] and totals.activity.startswith("running"):
             parts = [f"{elapsed_s:.0f}/{wall_max_s:.0f} s", describe_coverage(plan, totals, elapsed_s)]
-        return ", ".join(filter(None, (count, f"{totals.failing_seeds} failing", *parts)))
+        # This precedes the parts that a narrow terminal cuts off.
+        busy = totals.busy_node and f"slowed by a busy loop in {names.get(totals.busy_node, totals.busy_node)}"
+        return ", ".join(filter(None, (count, f"{totals.failing_seeds} failing", busy, *parts)))
 
     progress = Progress(len(seeds))
     with progress.refresh(describe_progress):

@@ -125,7 +125,8 @@ def format_preview(found: Sequence[FailureGroup]) -> TerminalText:
 
 
 def _note_rows(failure: FailureGroup) -> list[Row]:
-    return [("note", _name_servers(failure, note)) for note in failure.notes]
+    rows = [("hint", failure.smallest.hint), *(("note", note) for note in failure.notes)]
+    return [(label, _name_servers(failure, text)) for label, text in rows if text]
 
 
 def _name_servers(failure: FailureGroup, text: str) -> str:

@@ -1,13 +1,16 @@
-"""What a run tells the user about its nodes: a failed start, and untested durability."""
+"""What a run tells the user about its nodes: a failed start, an unsaved term, and untested durability."""
 
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
 from typing import Final
 
+from cluster.check.invariants.monotonic_term import MonotonicTerm
+from cluster.core.types import Micros
 from cluster.external.sim.disk.machine import Machine, list_first
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.processes.state_dir import state_home
+from cluster.telemetry.reported_state import StateViolated
 from cluster.text.output_files import write_atomically
 
 FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
@@ -24,6 +27,16 @@ def save_log(node: str, lines: Sequence[str]) -> str:
     except OSError as error:
         return f" (cannot write {path}: {error.strerror})"
     return f" (see {path})"
+
+
+def explain_lost_term(violation: StateViolated, exited_us: Micros) -> str:
+    """Return a hint if a node's term decreased in a restart, or "". Its previous process ended at `exited_us`."""
+    if violation.check_name != MonotonicTerm.name or violation.facts[0].at_us > exited_us:
+        return ""
+    return (
+        f"{violation.node} did not save its term durably, or did not load it. That hides other bugs; "
+        "to search without crashes, use --faults partition,latency,pause"
+    )
 
 
 def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Container[str]) -> dict[str, str]:

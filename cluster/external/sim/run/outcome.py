@@ -99,7 +99,9 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         key_notes, known_keys: See `list_key_notes` and `known_literals` of `CustomInvariant`.
         has_changed_leader: None unless several servers have a role probe, or report their roles in state lines.
         failovers: How many strikes led to a new leader or, without roles, to writes that resumed on another server.
-        hint: For a vacuous run of servers, the likeliest reason and the next step.
+        hint: The likeliest reason for a failure or a vacuous run, and the next step.
+        lacks_election: Whether the run is vacuous after a long wait in which every state line showed a follower.
+        busy_node: The first node that slowed the simulation with a busy loop, or "".
         actions: How often each named action succeeded.
         action_failures: Why each attempt at an action failed, by the action's name.
         situations, milestones: See `ReachCounter`.
@@ -151,6 +153,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     failovers: int = 0
     extensions: tuple[Extension, ...] = ()
     hint: str = ""
+    lacks_election: bool = False
+    busy_node: NodeId = ""
     actions: dict[str, int] = {}
     action_failures: dict[str, list[str]] = {}
     situations: dict[Situation, int] = {}

@@ -28,14 +28,14 @@ from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.lab.checkers import NO_CRASHES, PROTOCOL, UserNodeCheckers
+from cluster.external.lab.checkers import AVAILABILITY, NO_CRASHES, PROTOCOL, RECOVERY, UserNodeCheckers
 from cluster.external.lab.final_result import FinalResult
 from cluster.external.lab.revisions import RevisionCheck
 from cluster.external.protocol import control
 from cluster.external.protocol.outbox import Clock
 from cluster.external.router.invariant_files import load_invariants
 from cluster.external.sim.run.commands import CommandRunner
-from cluster.external.sim.run.diagnostics import list_disk_notes
+from cluster.external.sim.run.diagnostics import explain_lost_term, list_disk_notes
 from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
 from cluster.external.sim.run.operations import Invocations, KeyedRngs, PlannedGenerator
 from cluster.external.sim.run.outcome import (
@@ -51,6 +51,7 @@ from cluster.external.sim.run.outcome import (
     name_crash,
 )
 from cluster.external.sim.run.parts import Nodes, RunEngine
+from cluster.external.sim.run.progress import ProgressWatch
 from cluster.external.sim.run.reach import ReachCounter, Situation
 from cluster.external.sim.runtimes.turns import NodeHung, Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
@@ -61,10 +62,11 @@ from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry import traffic
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.control import HistoryBatch
-from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, LabOpened, NodeReady
+from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, LabOpened, NodeReady, ProcessChanged
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX
-from cluster.telemetry.reported_state import StateReported, format_facts
+from cluster.telemetry.reported_state import StateReported, StateViolated, format_facts
+from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.user_node_report import derive_user_node_verdict, list_warnings
 from cluster.text.dead_threads import DeadThreads
 
@@ -74,6 +76,7 @@ _TICKS_PER_REPORT = 10
 _HANG_COST = 40_000
 _JVM_COST_FACTOR = 8  # such a server spends most of a short run on loading and compiling its classes
 _HANG_STDERR_LINES_MAX = 100  # an endless loop can print millions
+_LIVENESS_CHECKS = (RECOVERY, AVAILABILITY, EXPECTATIONS)  # a stall can explain their failure
 _FINISH_REQUEST = -1  # the script's requests are numbered from 0
 
 
@@ -125,6 +128,8 @@ class Run(ABC):
         self._problems: dict[tuple[control.ProblemKind, str], str] = {}  # the first text of each kind and code
         self._invocations = Invocations(self._started)
         self._violated_us: dict[str, Micros] = {}
+        self._exited_us: dict[NodeId, Micros] = {}
+        self._hint = ""
         self._stalls: list[Stall] = []
         self._imports: set[str] = set()
         self._notes: dict[str, str] = {}
@@ -135,6 +140,7 @@ class Run(ABC):
         self._began_us: Micros = 0
         self._ended_us: Micros = setup.duration_us
         self._are_final_reads_done = False
+        self._busy_node: NodeId = ""
         self._spins: dict[NodeId, str] = {}  # an endless one explains a failed start
 
     @abstractmethod
@@ -149,6 +155,12 @@ class Run(ABC):
 
     def _run_phases(self, opened: LabOpened) -> ProgramOutcome:
         self._events.emit(opened)
+        states = self._engine.states
+        self._progress = ProgressWatch(
+            self._setup.nodes, self._events, states.tracker, self.clock, infers_leader=self._launcher.kind.has_messages
+        )
+        self._events.listen(self._progress.handle_event)
+        states.listeners.append(self._progress.handle_state)
         result = None
         try:
             self._start_nodes()
@@ -260,6 +272,7 @@ class Run(ABC):
                 raise UsageError(invariant.describe_failure())
         self._tick_engine()
         self._handle_reports()
+        self._progress.update()
         if must_report or self._engine.unconfirmed_finish_request is not None:
             self._events.emit(self._engine.count_traffic(), self._checkers.stats.build_event(self.clock.lab_us))
             self._checkers.tick(self.clock.lab_us)
@@ -275,6 +288,10 @@ class Run(ABC):
                 self._outputs += [Output(now_us, node, line) for line in turn.lines]
         if turn.has_reports:
             self._record_reports(node, turn, now_us)
+        if turn.busy_thread or turn.is_polling:
+            self._busy_node = self._busy_node or node
+        if turn.is_polling and "spin" not in self._notes:
+            self._notes["spin"] = f"{node} woke up hundreds of times a second without input, which slows the simulation"
         if turn.stderr:
             self._log(node, turn.stderr)
             for line in turn.stderr if node in self._setup.nodes else ():
@@ -290,8 +307,9 @@ class Run(ABC):
             self._notes.setdefault(feature, f"{node} tried {feature}, which the simulated host does not have")
         if turn.busy_thread:
             text = f"{turn.busy_thread} looped without waiting at {now_us / SECOND:.3f} s, and was preempted"
+            if not self._spins:  # it replaces the vaguer note about polling
+                self._notes["spin"] = f"{node}'s {text}; such a loop slows the simulation"
             self._spins[node] = f"its {text}"
-            self._notes.setdefault("spin", f"{node}'s {text}")
         if turn.skipped_breakpoint:
             text = f"skipped breakpoint() at {turn.skipped_breakpoint}; to stop there, add --pdb"
             self._notes.setdefault(BREAKPOINT_NOTE, text)
@@ -322,9 +340,14 @@ class Run(ABC):
     def _record_violation(self, event: Event) -> None:
         if isinstance(event, CheckStatusChanged) and event.state == VIOLATED:
             self._violated_us.setdefault(event.check_name, self.clock.lab_us - self._began_us)
+        elif isinstance(event, ProcessChanged) and event.state == "down":
+            self._exited_us[event.node] = event.at_us
+        elif isinstance(event, StateViolated):
+            self._hint = self._hint or explain_lost_term(event, self._exited_us.get(event.node, 0))
 
     def _record_line(self, line: HistoryLine) -> None:
         self._invocations.record(line, line.at_us - self._began_us)
+        self._progress.handle_line(line)
         if self._listener is not None:
             self._listener(line)
 
@@ -372,6 +395,8 @@ class Run(ABC):
         details = [detail for machine in machines for detail in machine.details]
         lost_changes = tuple(change for machine in machines for change in machine.lost_changes)
         state_checks, state_gaps = self._engine.states.summarize()
+        if any(each.check in _LIVENESS_CHECKS for each in findings):
+            self._hint = self._hint or next(iter(self._progress.notes.values()), "")
         return ProgramOutcome(
             setup=self._commands.striker.resolve_setup(),
             verdict=verdict.kind,
@@ -398,7 +423,8 @@ class Run(ABC):
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
             warnings=warnings,
-            notes=notes
+            notes=self._progress.notes
+            | notes
             | self._notes
             | list_disk_notes(
                 self._launcher.runtime, machines, {line.command.verb for line in self._commands.injected}
@@ -413,6 +439,8 @@ class Run(ABC):
             outages=view.traffic.result.outages if view.traffic.result else (),
             state_checks=tuple(state_checks),
             state_gaps=state_gaps,
+            hint=self._hint,
+            busy_node=self._busy_node,
             dead_thread=death.event if death else "",
             checks=frozenset(name for name, check in view.checks.items() if check.checked_count),
             unusable_code=self._engine.states.describe_unusable_code(),

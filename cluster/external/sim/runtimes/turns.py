@@ -45,6 +45,7 @@ class Turn(msgspec.Struct, gc=False):
     had_input: bool = False
     has_reports: bool = False  # other than `idle`
     busy_thread: str = ""  # one that was preempted because it loops without waiting
+    is_polling: bool = False  # whether the server has kept waking up for nothing; the run sets it
 
 
 class NodeError(FaultlineError):

@@ -141,10 +141,8 @@ def sweep_program(
         totals.begin(f"running seed {min(seed + 1, seeds[-1])}")
         progress(totals)
 
-    def watch(now_us: Micros, _node: NodeId, _turn: Turn) -> None:
-        totals.detail = f"at {now_us / SECOND:.3f} s"
-
-    run_seed = partial(_run_seed, program.launcher, plan, watch if engine is serial_engine else None, seeds[0])
+    watch = totals.follow_turn if engine is serial_engine else None
+    run_seed = partial(_run_seed, program.launcher, plan, watch, seeds[0])
     chunks = split_into_chunks(run_seed, seeds[0], seeds[-1], 1)
     try:
         progress(totals)
@@ -187,7 +185,8 @@ def _announce_incomplete_invariants(totals: ProgramTotals, seeds: range, notify:
 
 def _announce_missing_service(outcome: ProgramOutcome, seeds: range, notify: Callable[[str], None]) -> None:
     """Explain a service that never started at once, because every other seed will probably wait as long."""
-    if outcome.setup.seed == seeds[0] and seeds[1:] and outcome.hint and Extension.NO_SERVICE in outcome.extensions:
+    has_hint = outcome.hint and not outcome.findings
+    if outcome.setup.seed == seeds[0] and seeds[1:] and has_hint and Extension.NO_SERVICE in outcome.extensions:
         notify(
             f"seed {seeds[0]} proved nothing: {outcome.notes.get('exception', outcome.hint)}; trying the other seeds"
         )

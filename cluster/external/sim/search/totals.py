@@ -11,9 +11,10 @@ import msgspec
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, Cause, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.commands import display_command
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome, format_hang
 from cluster.external.sim.run.reach import Situation
+from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sweep.seeds import FAILURES_MAX
@@ -28,6 +29,7 @@ from cluster.telemetry.verdict import Verdict
 _GROUPS_MAX = 20
 _WARNINGS_MAX = 50
 _OUTAGES_TESTED_MAX = 3
+_SEEDS_WITHOUT_ELECTION_MAX = 3  # at the start of a sweep; a race at startup could explain one or two
 _FAILOVER_VERBS = ("isolate", "partition", "pause", "crash", "stop", "power")
 VACUOUS_KINDS = ((UNKNOWN, UNRECOVERED), (UNKNOWN, VACUOUS))  # the more specific one first
 
@@ -110,6 +112,7 @@ class ProgramTotals(BaseTotals):
         action_failures: How often each action failed, and why it first did.
         settings: See `Coverage`.
         dead_thread, checks: See `qualify_pass`.
+        seeds_without_election, busy_node: See `lacks_election` and `busy_node` of `ProgramOutcome`.
         wall_max_s: The sweep ends with the first seed that finishes after this time.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
@@ -147,6 +150,8 @@ class ProgramTotals(BaseTotals):
     risky_points: Counter[str] = msgspec.field(default_factory=Counter)
     dead_thread: str = ""
     checks: frozenset[str] = frozenset()
+    seeds_without_election: int = 0
+    busy_node: NodeId = ""
     next_seed: int = 0
     wall_max_s: float = math.inf
     activity: str = ""
@@ -169,6 +174,8 @@ class ProgramTotals(BaseTotals):
         return self.wall_s >= self.wall_max_s
 
     def should_stop(self, stop_after: int) -> bool:
+        if stop_after and self.seeds_without_election == self.seed_count >= _SEEDS_WITHOUT_ELECTION_MAX:
+            return True
         return bool(self.hang or self.divergence) or self.is_late or 0 < stop_after <= self.failing_seeds
 
     @property
@@ -189,6 +196,11 @@ class ProgramTotals(BaseTotals):
         self.activity = activity
         self.detail = ""
 
+    def follow_turn(self, now_us: Micros, node: NodeId, turn: Turn) -> None:
+        self.detail = f"at {now_us / SECOND:.3f} s"
+        if turn.busy_thread or turn.is_polling:  # the user must not have to wait for the end of a slow seed
+            self.busy_node = self.busy_node or node
+
     def add(self, outcome: ProgramOutcome) -> None:
         seed = outcome.setup.seed
         self.seed_count += 1
@@ -208,6 +220,8 @@ class ProgramTotals(BaseTotals):
         self.faults.update(outcome.actions)
         self.failovers += outcome.failovers
         self.dead_thread = self.dead_thread or outcome.dead_thread
+        self.seeds_without_election += outcome.lacks_election
+        self.busy_node = self.busy_node or outcome.busy_node
         self.checks |= outcome.checks
         self.shortest_us = min(self.shortest_us or outcome.ended_us, outcome.ended_us)
         self.longest_us = max(self.longest_us, outcome.ended_us)

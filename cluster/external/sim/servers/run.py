@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections import Counter
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -19,8 +20,9 @@ from cluster.external.lab.drivers import SETTLE_US, describe_unfinished
 from cluster.external.lab.target import action_process_name
 from cluster.external.protocol import control
 from cluster.external.sim.run.commands import CommandRunner
-from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, PrecheckFailed, ProgramOutcome, RunStopped
+from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, Extension, PrecheckFailed, ProgramOutcome, RunStopped
 from cluster.external.sim.run.phases import Run
+from cluster.external.sim.run.progress import LEADERLESS_MAX_US
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
 from cluster.external.sim.runtimes.turns import Turn
@@ -48,7 +50,8 @@ from cluster.telemetry.violations import ViolationDetail
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
-_LEADERLESS_MAX_US: Final[Micros] = 40 * SECOND  # the slowest usual election timeouts are 30 s
+# A loop with sleeps of up to 2 ms costs as much as one without. The usual timers tick every 10 ms or more slowly.
+_IDLE_TURNS_PER_S_MAX: Final = 300
 _EXCUSED_WAIT_US: Final[Micros] = 10 * SECOND  # for a write whose failure is only worth a note
 
 
@@ -67,6 +70,7 @@ class ServerRun(Run):
         self._leaders: set[NodeId] = set()  # those from before the workload; each shard has one
         self._has_changed_leader = False
         self._has_wiped = False
+        self._idle_turns = Counter[NodeId]()  # without input or output
         self._led_us: Micros = 0  # when a state line last named a running leader
         probed = tuple(server.node for server in file.servers if server.role)
         self._events.listen(self._follow_leader)
@@ -157,8 +161,11 @@ class ServerRun(Run):
             return replace(outcome, notes={**notes, "recovery": f"recovery was not checked: {self._recovery.hint}"})
         if outcome.verdict is not Verdict.VACUOUS:
             return outcome
-        if outcome.reason == self._checkers.election_failure:
-            return replace(outcome, hint=explain_no_election(outcome, engine, pacer))
+        has_waited = Extension.NO_SERVICE in outcome.extensions
+        lacks_election = has_waited and self._roles.is_raft and bool(self._roles.describe_idleness())
+        if lacks_election or outcome.reason == self._checkers.election_failure:
+            hint = explain_no_election(outcome, engine, self._roles)
+            return replace(outcome, hint=hint, lacks_election=lacks_election)
         failures = self._checkers.successes.last_failures
         has_stopped = bool(self._checkers.recovery.describe())
         hint = suggest_next_step(
@@ -235,7 +242,8 @@ class ServerRun(Run):
         if not self._invariants:  # the user's own checks may need no leader
             has_waited = 0 < setup.service_timeout_us <= self._ended_us
             self._checkers.election_failure = self._roles.explain_vacuity(self._ended_us if has_waited else 0)
-        if self._led_us and (gap_us := self.clock.lab_us - self._led_us) > _LEADERLESS_MAX_US:
+        gap_us = self.clock.lab_us - self._led_us
+        if self._led_us and gap_us > LEADERLESS_MAX_US and not self._progress.notes:
             self._notes["leaderless"] = f"no running server was the leader in the last {gap_us // SECOND} s of the run"
 
     def _read_all_data(self) -> None:
@@ -376,6 +384,11 @@ class ServerRun(Run):
             turn = replace(
                 turn, stderr=[line for line in turn.stderr if is_server and not states.read_line(node, line)]
             )
+        elapsed_s = self.clock.lab_us / SECOND
+        if is_server and not (turn.had_input or turn.lines):
+            self._idle_turns[node] += 1
+            if self._idle_turns[node] > _IDLE_TURNS_PER_S_MAX * (1 + elapsed_s):
+                turn.is_polling = True
         super()._record_turn(node, turn)
         self._engine.programs.expects_hang = self._turns == self._launcher.turns_before_hang
         # A crash point can lie between two state lines. That half of a step matters only if it has sent packets.
@@ -384,7 +397,6 @@ class ServerRun(Run):
                 states.tracker.record_message(node, "", "", self.clock.lab_us, is_response=False)
             states.end_step(node, had_input=turn.had_input, is_settled=turn.is_settled)
         self._points.end_turn()
-        elapsed_s = self.clock.lab_us / SECOND
         if self._turns > _TURNS_MAX * len(self._setup.nodes) * (1 + elapsed_s):
             raise RunStopped(f"the servers woke up {self._turns:,} times in {elapsed_s:.1f} s", "busy-timer")
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.core.types import SECOND
+from cluster.core.types import SECOND, Role
 from cluster.external.lab.checkers import SUCCESSES_MIN
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.pacing import Pacer
+from cluster.external.sim.servers.stated_roles import StatedRoles
 from cluster.external.targets import kind_of
 from cluster.telemetry.history_line import NOT_SUPPORTED, HistoryLine
 
@@ -77,14 +78,21 @@ def _explain_no_write(outcome: ProgramOutcome, engine: ServerEngine, *, lacks_le
     return f"every write failed even before the first fault; check the client's port and requests, and {_READ_LOGS}"
 
 
-def explain_no_election(outcome: ProgramOutcome, engine: ServerEngine, pacer: Pacer) -> str:
+def explain_no_election(outcome: ProgramOutcome, engine: ServerEngine, roles: StatedRoles) -> str:
     """Return the hint for a run whose state lines never named a leader."""
-    if not pacer.has_roles:
+    if not roles.has_known_role:
         return 'report each role as "follower", "candidate" or "leader", not as a number'
     if "exception" in outcome.notes:
         return f"the logged exception probably prevents an election; {_READ_LOGS}"
-    if not pacer.has_elections:
-        return "no election began; print a state line after each change of the role, or raise `ready_timeout`"
+    if idleness := roles.describe_idleness():
+        if engine.count_traffic().node_messages:  # these may be the requests of an election
+            return f"{idleness}, but the servers exchanged data; check the election timer, and report each new role"
+        return (
+            f"{idleness}, and the servers exchanged no data, so no election began; "
+            "check the election timer, or raise `ready_timeout` if it is that slow"
+        )
+    if roles.seen == {Role.FOLLOWER}:
+        return "the term changed, but every state line showed a follower; print one after each change of the role"
     return (
         _explain_silence(outcome, engine)
         or "check that the winner prints a state line, and that the servers draw different election timeouts"

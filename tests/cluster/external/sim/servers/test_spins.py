@@ -3,15 +3,18 @@
 import io
 import os
 import subprocess
+from contextlib import nullcontext
 
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.external.sim.runtimes.turns import NodeHung
+from cluster.external.sim.search.totals import ProgramTotals
 from tests.cluster.external.sim.servers import test_fleet
 from tests.cluster.external.sim.servers.rig import python_table, run_alone
 from tests.programs import needs
 from tui import cli
+from tui.cli.debug.sweep_progress import Progress
 
 pytestmark = [needs("native"), pytest.mark.exhaustive]
 
@@ -80,6 +83,18 @@ def test_python_loop_is_preempted_and_noted(run, condition):
     outcome, logs = run(python_table("server.a", code))
     assert logs == [(2, "done")]
     assert outcome.notes["spin"].startswith("n1's main thread ('python")
+
+
+@pytest.mark.parametrize("loop", ["while True: time.time()", "while True: time.sleep(1e-5)"])
+def test_progress_line_names_a_polling_server_during_the_first_seed(tmp_path, monkeypatch, capsys, loop):
+    describers, lines = [], []
+    add = ProgramTotals.add
+    monkeypatch.setattr(Progress, "refresh", lambda _, describe: nullcontext(describers.append(describe)))
+    monkeypatch.setattr(ProgramTotals, "add", lambda *arguments: (lines.append(describers[0]()), add(*arguments)))
+    (tmp_path / "a.toml").write_text(python_table("server.idle", "time.sleep(99)") + python_table("server.hot", loop))
+    assert cli.run(["sim", str(tmp_path / "a.toml"), "--faults", "none", "--for", "3s", "--seeds", "0..0"]) == 0
+    assert lines[0].startswith("0/1 seeds, 0 failing, slowed by a busy loop in hot, ")
+    assert "slows the simulation" in " ".join(capsys.readouterr().out.split())
 
 
 def test_failed_start_names_a_spinning_thread(run):
