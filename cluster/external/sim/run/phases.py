@@ -395,8 +395,9 @@ class Run(ABC):
         details = [detail for machine in machines for detail in machine.details]
         lost_changes = tuple(change for machine in machines for change in machine.lost_changes)
         state_checks, state_gaps = self._engine.states.summarize()
+        progress_notes = self._progress.list_notes()
         if any(each.check in _LIVENESS_CHECKS for each in findings):
-            self._hint = self._hint or next(iter(self._progress.notes.values()), "")
+            self._hint = self._hint or next(iter(progress_notes.values()), "")
         return ProgramOutcome(
             setup=self._commands.striker.resolve_setup(),
             verdict=verdict.kind,
@@ -423,7 +424,7 @@ class Run(ABC):
             injected=tuple(self._commands.injected),
             script_results=tuple(self._commands.results.snapshot()),
             warnings=warnings,
-            notes=self._progress.notes
+            notes=progress_notes
             | notes
             | self._notes
             | list_disk_notes(

@@ -4,6 +4,8 @@ Raft promises progress only to a *healthy majority*: running voters without faul
 node has lost all contact with. A node that reaches only some of them may depose their leaders forever. A *stall* is a
 time in which one such majority has no leader, or commits nothing although its leader has a pending write.
 
+The election timeout is taken to be the longest *wait*: a time without a leader that ended with a new election.
+
 A stall is only a note, because no finite wait proves that progress will never come. The watch never changes the run.
 """
 
@@ -23,12 +25,12 @@ from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import StateReported, to_raft_role
 from cluster.text.phrases import join_words
 
-# The time until the first election stands for the election timeout. It is the shortest of several random timeouts, so
-# this allows about seven split votes in a row.
-_TIMEOUTS: Final = 10
+_TIMEOUTS: Final = 8  # so many split votes in a row are very unlikely
 _STALL_MIN_US: Final[Micros] = 5 * SECOND  # RPC libraries can wait for seconds before they reconnect
-_TIMEOUT_MIN_US: Final[Micros] = 50 * MS  # an earlier election did not wait for a timeout
-LEADERLESS_MAX_US: Final[Micros] = 40 * SECOND  # the slowest usual election timeouts are 30 s
+# Many nodes begin an election as soon as they start or resume, so a few waits may all be far below the timeout.
+_WAITS_MIN: Final = 4
+_UNMEASURED_STALL_MIN_US: Final[Micros] = 15 * SECOND
+_WAIT_MIN_US: Final[Micros] = 100 * MS  # below the usual timeouts
 _WRITES_MIN: Final = 3  # a correct leader may drop a request, such as one from before its election
 # After another fault, such as a disk error, a clock step or an action, even a correct cluster may stay down.
 _TRANSIENT_VERBS: Final = {"pause", "crash", "power", "stop", *select_verbs(lambda verb: verb.group == "network")}
@@ -36,7 +38,7 @@ _OTHER_ROLES: Final = ("", Role.FOLLOWER, Role.PRECANDIDATE, Role.CANDIDATE, Rol
 
 
 class ProgressWatch:
-    """Pass it the events, states and history, and call `update` regularly. `notes` has the longest stall of each kind.
+    """Pass it the events, states and history, and call `update` regularly.
 
     Roles come from the nodes' state. If they report none, and `infers_leader` is set, leader messages show the leader.
     """
@@ -49,7 +51,8 @@ class ProgressWatch:
         self._tracker = tracker
         self._clock = clock
         self._infers_leader = infers_leader
-        self._limit_us: Micros = 0  # unknown until the first election
+        self._waits_us: list[Micros] = []  # empty until the first election
+        self._term_us: Micros = 0
         self._voters: set[NodeId] = set()  # that have reported a role
         self._inferred: dict[NodeId, int] = {}  # the term of each node that sends leader messages
         self._may_need_operator = False
@@ -57,16 +60,15 @@ class ProgressWatch:
         self._leader: NodeId | None = None
         self._commit = 0
         self._has_committed_all = False
-        self._longest_us: dict[str, Micros] = {}
-        self.notes: dict[str, str] = {}
+        self._stalls: dict[str, tuple[Micros, str]] = {}  # the length and the text of each kind's longest
         self._restart()
 
     def _restart(self) -> None:
         self._led_us = self._clock.lab_us
-        self._led_term = self._find_highest("term")
-        self._end_wait()
+        self._led_term = self._term = self._find_highest("term")
+        self._end_pending()
 
-    def _end_wait(self) -> None:
+    def _end_pending(self) -> None:
         self._pending_us: Micros | None = None
         self._write_count = 0
 
@@ -109,14 +111,15 @@ class ProgressWatch:
             self._write_count = 0
 
     def _record_election(self) -> None:
-        if not self._limit_us:
-            now_us = self._clock.lab_us
-            self._limit_us = max(_TIMEOUTS * now_us, _STALL_MIN_US) if now_us >= _TIMEOUT_MIN_US else LEADERLESS_MAX_US
+        if not self._waits_us:
+            self._waits_us.append(self._clock.lab_us)
+            self._term = self._find_highest("term")
+            self._term_us = self._clock.lab_us
 
     def _follow_majority(self) -> None:
         if (majority := self._find_majority()) != self._majority:
             self._majority = majority
-            self._leader = None
+            self._leader = self._find_leader()
             self._restart()
 
     def _find_majority(self) -> list[NodeId]:
@@ -140,25 +143,37 @@ class ProgressWatch:
         return all(2 * len(set(side).intersection(group)) > len(group) for group in groups)
 
     def update(self) -> None:
-        if not (self._majority and self._limit_us):
+        if not (self._majority and self._waits_us):
             return
         now_us = self._clock.lab_us
         if (commit := self._find_highest("commit")) != self._commit:
             self._commit = commit
-            self._end_wait()
-        self._leader = leader = self._find_leader()
+            self._end_pending()
+        leader, term = self._find_leader(), self._find_highest("term")
+        if term > self._term or (leader and not self._voters):  # without states, only its winner shows an election
+            if self._leader is None and (wait_us := now_us - max(self._led_us, self._term_us)) >= _WAIT_MIN_US:
+                self._waits_us.append(wait_us)
+            self._term, self._term_us = term, now_us
+        self._leader = leader
         if leader is None:
-            if now_us - self._led_us >= self._limit_us:
-                self._end_wait()  # the missing leader explains it
-                self._add_note("no leader", self._led_us, f"elected no leader{self._describe_terms()}")
+            if now_us - self._led_us >= _STALL_MIN_US:
+                self._end_pending()  # the missing leader explains it
+                self._record_stall("no leader", self._led_us, f"elected no leader{self._describe_terms()}")
             return
-        self._led_us, self._led_term = now_us, self._find_highest("term")
+        self._led_us, self._led_term = now_us, term
         if not (pending := self._describe_pending(leader)):
             self._pending_us = None
         elif self._pending_us is None:
             self._pending_us = now_us
-        elif now_us - self._pending_us >= self._limit_us:
-            self._add_note("no commit", self._pending_us, pending)
+        elif now_us - self._pending_us >= _STALL_MIN_US:
+            self._record_stall("no commit", self._pending_us, pending)
+
+    def list_notes(self) -> dict[str, str]:
+        """Describe the longest stall of each kind, if it lasted for many election timeouts."""
+        limit_us = _TIMEOUTS * max(self._waits_us, default=0)
+        if len(self._waits_us) < _WAITS_MIN:
+            limit_us = max(limit_us, _UNMEASURED_STALL_MIN_US)
+        return {kind: text for kind, (length_us, text) in self._stalls.items() if length_us >= limit_us}
 
     def _find_leader(self) -> NodeId | None:
         if not self._voters:
@@ -183,18 +198,17 @@ class ProgressWatch:
         return ""
 
     def _describe_terms(self) -> str:
-        if (term := self._find_highest("term")) > self._led_term:
-            return f"; the term rose from {self._led_term} to {term}"
-        return f"; the term stayed at {term}" if term else ""
+        if self._term > self._led_term:
+            return f"; the term rose from {self._led_term} to {self._term}"
+        return f"; the term stayed at {self._term}" if self._term else ""
 
-    def _add_note(self, kind: str, began_us: Micros, symptom: str) -> None:
+    def _record_stall(self, kind: str, began_us: Micros, symptom: str) -> None:
         now_us = self._clock.lab_us
-        if now_us - began_us > self._longest_us.get(kind, 0):
-            self._longest_us[kind] = now_us - began_us
-            self.notes[kind] = (
-                f"no progress from {began_us / SECOND:.1f} s to {now_us / SECOND:.1f} s: "
-                f"{join_words(self._majority)} were connected and had no fault, but {symptom}"
-            )
+        text = (
+            f"no progress from {began_us / SECOND:.1f} s to {now_us / SECOND:.1f} s: "
+            f"{join_words(self._majority)} were connected and had no fault, but {symptom}"
+        )
+        self._stalls[kind] = max(self._stalls.get(kind, (0, "")), (now_us - began_us, text))
 
     def _read(self, node: NodeId, name: str) -> int:
         return int(self._tracker.read_reported(node).fields.get(name, 0))

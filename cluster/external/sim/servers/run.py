@@ -22,7 +22,6 @@ from cluster.external.protocol import control
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, Extension, PrecheckFailed, ProgramOutcome, RunStopped
 from cluster.external.sim.run.phases import Run
-from cluster.external.sim.run.progress import LEADERLESS_MAX_US
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.native.affinity import stay_on_one_cpu
 from cluster.external.sim.runtimes.turns import Turn
@@ -52,6 +51,7 @@ from cluster.telemetry.violations import ViolationDetail
 _TURNS_MAX: Final = 20_000
 # A loop with sleeps of up to 2 ms costs as much as one without. The usual timers tick every 10 ms or more slowly.
 _IDLE_TURNS_PER_S_MAX: Final = 300
+_LEADERLESS_MAX_US: Final[Micros] = 40 * SECOND  # the slowest usual election timeouts are 30 s
 _EXCUSED_WAIT_US: Final[Micros] = 10 * SECOND  # for a write whose failure is only worth a note
 
 
@@ -243,7 +243,7 @@ class ServerRun(Run):
             has_waited = 0 < setup.service_timeout_us <= self._ended_us
             self._checkers.election_failure = self._roles.explain_vacuity(self._ended_us if has_waited else 0)
         gap_us = self.clock.lab_us - self._led_us
-        if self._led_us and gap_us > LEADERLESS_MAX_US and not self._progress.notes:
+        if self._led_us and gap_us > _LEADERLESS_MAX_US and not self._progress.list_notes():
             self._notes["leaderless"] = f"no running server was the leader in the last {gap_us // SECOND} s of the run"
 
     def _read_all_data(self) -> None:

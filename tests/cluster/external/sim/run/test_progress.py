@@ -61,11 +61,11 @@ class Cluster:
         for _ in range(2 * seconds):
             self.clock.lab_us += 500 * MS
             self.watch.update()
-        return list(self.watch.notes.values())
+        return list(self.watch.list_notes().values())
 
 
-@pytest.mark.parametrize(("election_s", "limit_s"), [(1, 10), (3, 30), (0, 40)])
-def test_wait_follows_the_time_of_the_first_election(election_s, limit_s):
+@pytest.mark.parametrize(("election_s", "limit_s"), [(0, 15), (3, 24)])
+def test_limit_follows_the_time_of_the_first_election(election_s, limit_s):
     cluster = Cluster(election_s)
     assert cluster.wait(limit_s - election_s - 1) == []
     assert cluster.wait(1) == [
@@ -74,13 +74,29 @@ def test_wait_follows_the_time_of_the_first_election(election_s, limit_s):
     ]
 
 
+@pytest.mark.parametrize(("timeout_s", "elections", "count"), [(1, 9, 1), (2, 5, 0), (1, 2, 0)])
+def test_limit_follows_the_waits_between_elections(timeout_s, elections, count):
+    cluster = Cluster(0)
+    for term in range(2, 2 + elections):
+        cluster.wait(timeout_s)
+        cluster.report("n1", term=term)
+    assert len(cluster.wait(14 - timeout_s * elections)) == count
+
+
+def test_late_election_shows_that_the_timeout_is_long():
+    cluster = Cluster(0)
+    cluster.wait(30)
+    cluster.report("n2", role="candidate", term=2)
+    assert cluster.wait(1) == []
+
+
 def test_isolated_leader_does_not_lead_the_majority():
     cluster = Cluster()
     cluster.report("n3", role="leader", term=1)
     assert cluster.wait(20) == []
     cluster.set_links(N3_ISOLATED)
-    assert cluster.wait(12) == [
-        "no progress from 21.0 s to 33.0 s: n1 and n2 were connected and had no fault, "
+    assert cluster.wait(16) == [
+        "no progress from 21.0 s to 37.0 s: n1 and n2 were connected and had no fault, "
         "but elected no leader; the term stayed at 1"
     ]
 
@@ -108,13 +124,13 @@ def test_no_stall_where_raft_promises_no_progress(excuse):
 
 def test_short_fault_or_leadership_restarts_the_wait():
     cluster = Cluster()
-    cluster.wait(8)
+    cluster.wait(12)
     cluster.set_process("n2", "paused")
     cluster.set_process("n2", "up")
-    cluster.wait(8)
+    cluster.wait(12)
     cluster.report("n1", role="leader")
     cluster.report("n1", role="follower", term=2)
-    assert cluster.wait(8) == []
+    assert cluster.wait(12) == []
 
 
 @pytest.mark.parametrize(
@@ -160,7 +176,7 @@ def test_leader_that_never_repairs_a_log_gets_a_note(tmp_path, bug, flags, sympt
     # n1 falls behind, and is then needed for a majority.
     script = parse_commands("at 0 isolate n1 for 2s\nat 1.9 pause leader for 20s", "script", NODES, "lin-kv")
     options = UserNodeOptions(command=(), workload="lin-kv")
-    plan = build_plan(options, NODES, 12, rate=10, varies_latency=False, duration_us=12 * SECOND, script=script)
+    plan = build_plan(options, NODES, 12, rate=10, varies_latency=False, duration_us=20 * SECOND, script=script)
     with open_program([sys.executable, str(path), *flags]) as program:
         outcome = run_program(program.launcher, choose_setup(plan, 0))
     assert outcome.verdict == "pass"

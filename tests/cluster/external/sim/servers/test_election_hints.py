@@ -49,8 +49,8 @@ def test_term_that_decreases_without_a_restart_gets_no_hint(simulate, tmp_path):
 
 
 def test_stall_explains_a_failed_expectation(simulate, tmp_path):
-    (tmp_path / "s.txt").write_text("at 2 pause leader for 20s\nat 3 expect leader within 10s")
+    (tmp_path / "s.txt").write_text("at 2 pause leader for 20s\nat 3 expect leader within 16s")
     old, new = 'self.role != "leader" and', "self.term == 0 and"
-    code, out = simulate(old, new, "--script", "s.txt", "--for", "14s", "--seeds", "0..0")
+    code, out = simulate(old, new, "--script", "s.txt", "--for", "20s", "--seeds", "0..0")
     assert code == 1
     assert "were connected and had no fault, but elected no leader; the term stayed at 1" in " ".join(out.split())
