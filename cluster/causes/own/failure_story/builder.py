@@ -116,8 +116,7 @@ def build_failure_story(
 
 def _order_line(line: StoryLine) -> tuple[Micros, bool, int, int]:
     """Within one instant, a server can be killed, lose data, restart and be killed again, by the next fault."""
-    is_after = not line.fault and line.kind != "request"  # a request precedes the fault that is aimed at it
-    return line.at_us, is_after, line.fault, {"disk": 1, "repair": 2}.get(line.kind, 0)
+    return line.at_us, not line.fault, line.fault, {"request": -1, "disk": 1, "repair": 2}.get(line.kind, 0)
 
 
 def _select_faults(context: Context, focus: Focus, ranked: Sequence[Fault], diagnosis: Diagnosis) -> list[Fault]:

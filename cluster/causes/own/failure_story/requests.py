@@ -19,6 +19,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.suspects import Fault
 from cluster.core.types import SECOND, Micros
@@ -140,7 +142,9 @@ class RequestStory:
             count = sum(_contains(each, self._id) for each in shown)
             share = "all" if count >= self._named_count else f"{count} of the {self._named_count}"
             remark = f"These include {share} recorded requests with {self._id}."
-        return [self._describe(each, shown, each.sent_us) for each in shown], remark
+        began = {fault.line.at_us: fault.line.fault for fault in faults}  # a pause begins at the time of its request
+        lines = (self._describe(each, shown, each.sent_us) for each in shown)
+        return [replace(line, fault=began.get(line.at_us, 0)) for line in lines], remark
 
     def _list_sequels(self, fault: Fault) -> list[RequestRecord]:
         """Return the first writes after a fault that name the same thing by another ID, such as a delivery tag."""

@@ -105,8 +105,11 @@ def shrink(
             _end_sooner(search)
         if not launcher.kind.has_messages:  # message nodes hold their first election during the workload
             _keep_nearest_faults(search)
-        search.repeat(_simplify_conditions, _keep_cited, _remove_faults, _remove_points, _remove_operations, _shorten)
         _shorten_aimed_pause(search)
+        fault_count = len(search.setup.faults)
+        search.repeat(_simplify_conditions, _keep_cited, _remove_faults, _remove_points, _remove_operations, _shorten)
+        if len(search.setup.faults) < fault_count:
+            _shorten_aimed_pause(search)
     search.finish()
     return search
 
