@@ -176,7 +176,7 @@ def application_legend(ui: UiState) -> Legend:
             Symbol("✗", "bad", "the request at which a fault struck", "x"),
         ]
         sections["Picture"] = [each for each in PICTURE_SYMBOLS if each.glyph in ("▶ ◀", "╌╌▼", "╌╌✗", "→ ← ↔", "├ └")]
-    if "Replay bar" in sections:
+    if ui.mode == "REPLAY":
         playing, position, _, chapter = REPLAY_SYMBOLS
         sections["Replay bar"] = [playing, Symbol(position.glyph, "text", "playback position", "=O-"), chapter]
     return {**sections, "Summary bar": _SUMMARY_SYMBOLS[-1:]}
