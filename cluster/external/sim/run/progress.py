@@ -192,7 +192,7 @@ class ProgressWatch:
             # A commit index that counts from 0 is always one behind. Entries of earlier terms must wait for a new one.
             is_behind = last > self._commit + (not self._has_committed_all)
             if is_behind and state.log.holds(last) and state.log.term(last) == self._read(leader, "term"):
-                return f"commit stayed at {self._commit}, while the log of the leader, {leader}, ended at {last}"
+                return f"committed nothing after entry {self._commit}; the leader, {leader}, had entries up to {last}"
         if self._write_count >= _WRITES_MIN:
             return f"acknowledged no write, although the leader, {leader}, had some pending"
         return ""

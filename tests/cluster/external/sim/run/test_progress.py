@@ -149,7 +149,7 @@ def test_leader_must_commit_the_entries_of_its_term(states, is_stalled):
         cluster.report("n1", role="leader", term=2, **state)
         notes = cluster.wait(9)
     notes += cluster.wait(0 if states[2:] else 9)
-    assert any("commit stayed at 1, while the log of the leader, n1, ended at" in each for each in notes) == is_stalled
+    assert any("committed nothing after entry 1; the leader, n1, had entries" in each for each in notes) == is_stalled
     assert bool(notes) == is_stalled
 
 
@@ -165,7 +165,7 @@ def test_leader_must_respond_to_some_write(last, count):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("bug", "flags", "symptoms"),
-    [("", [], []), (NO_REPAIR, [], ["commit stayed at"]), (NO_REPAIR, ["--no-state"], ["acknowledged no write"])],
+    [("", [], []), (NO_REPAIR, [], ["committed nothing"]), (NO_REPAIR, ["--no-state"], ["acknowledged no write"])],
     ids=["correct", "state", "no state"],
 )
 def test_leader_that_never_repairs_a_log_gets_a_note(tmp_path, bug, flags, symptoms):
