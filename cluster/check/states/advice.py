@@ -64,5 +64,6 @@ class ReportAdvice:
         if self._reporters and (silent := [node for node in self._nodes if node not in self._reporters]):
             notes.append(f"the state checks did not cover {join_words(silent)}, which reported no state")
         if self._has_lost_prefix:
-            notes.append('a log lost its first entries; after a snapshot, report {"first": INDEX, "entries": [...]}')
+            remedy = 'report {"first": INDEX, "entries": [...]}, or set the Go option First'
+            notes.append(f"a log lost its first entries; after a snapshot, {remedy}")
         return notes

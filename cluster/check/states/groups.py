@@ -18,7 +18,7 @@ from typing import Any, Final
 from cluster.check.invariants.monitor import forget_oldest
 from cluster.check.states.advice import ReportAdvice
 from cluster.check.states.fields import DOCUMENTED_FIELDS, read_name
-from cluster.check.states.lines import find_update, parse_update
+from cluster.check.states.lines import find_update, parse_update, strip_colors
 from cluster.check.states.log import InvalidState
 from cluster.check.states.raft import RaftChecks
 from cluster.check.states.server_tracker import ServerStateTracker
@@ -157,12 +157,13 @@ class GroupReader:
         """Return None unless `line` is a state line. Times must not decrease."""
         text = find_update(line)
         if text is None:
-            self._read_output(line)
+            self._read_output(strip_colors(line))
             return None
         try:
             return self._read_update(parse_update(text), at_us)
         except InvalidState as error:
             self.group.forget_states()  # the line may have changed any field of any node
+            self._read_output(line)  # a run that was killed in the middle of a line can precede the next
             return Reading(warnings={"state line": f"ignored a malformed faultline-state line: {error}"})
 
     def _read_output(self, line: str) -> None:
@@ -189,6 +190,8 @@ class GroupReader:
         if (own_id, instance) in self._replaced:
             return Reading()
         current = self.group.instances.get(own_id)
+        if instance and instance != current and update.get(_KILLED_FIELD) is True:
+            return Reading()  # it belongs to a test that was cut from the log
         # The nodes of a finished test still report, until it has killed them.
         if self._is_test_over and (instance != current if instance else not update.get("term")):
             self._begin_test("")

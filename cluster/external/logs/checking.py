@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
@@ -19,6 +20,7 @@ from cluster.text.phrases import format_count
 _TIME: Final = re.compile(r"(?<![\d:])(\d\d):(\d\d):(\d\d(?:\.\d+)?)")
 _PREFIX_CHARS_MAX: Final = 60  # a later time is part of the message
 _OTHER_GAP_MAX_US: Final[Micros] = 60 * SECOND  # other lines can have another time zone, or a time of another event
+_OTHER_VIOLATIONS_MAX: Final = 5
 _DAY_US: Final[Micros] = 24 * 3_600 * SECOND
 
 
@@ -55,7 +57,8 @@ class LogReport:
 
     Attributes:
         shown: The first test with a violation, or else the first that failed or lost state, or else the last.
-        warnings: The first text of each code.
+        warnings, warning_counts: The first text of each code, and the number of its lines.
+        other_violations: The first violation of each of the next tests after `shown`.
         first_loss, loss_count: The restarts that lost state.
     """
 
@@ -66,6 +69,8 @@ class LogReport:
     failed_count: int = 0
     checks: Tally = field(default_factory=Tally)
     warnings: dict[str, str] = field(default_factory=dict)
+    warning_counts: Counter[str] = field(default_factory=Counter)
+    other_violations: list[str] = field(default_factory=list)
     first_loss: str = ""
     loss_count: int = 0
 
@@ -75,6 +80,10 @@ class LogReport:
             return
         if _rank(test) > _rank(self.shown) or not _rank(self.shown):
             self.shown = test
+        elif test.story and len(self.other_violations) < _OTHER_VIOLATIONS_MAX:
+            self.other_violations.append(f"{test.test or 'a test'}, from line {test.first_line}: {test.story.headline}")
+        if test.lacks_start and not self.test_count:
+            self.warnings["start"] = "the log begins in the middle of a test, so earlier votes and entries are unknown"
         self.test_count += 1
         self.violated_count += bool(test.violations)
         self.checks.add(test.group)
@@ -86,7 +95,14 @@ class LogReport:
     def list_warnings(self) -> list[str]:
         # Not a violation: a test can copy a node's disk just before the node's last step.
         loss = f"{format_count(self.loss_count, 'restart')} lost state, so a persist may be missing: {self.first_loss}"
-        return [*self.warnings.values(), *([loss] if self.loss_count else [])]
+        return [*self.list_line_warnings(), *([loss] if self.loss_count else [])]
+
+    def list_line_warnings(self) -> list[str]:
+        others = {code: count - 1 for code, count in self.warning_counts.items() if count > 1}
+        return [
+            f"{text} (and {format_count(others[code], 'more line')})" if code in others else text
+            for code, text in self.warnings.items()
+        ]
 
     def decide(self, *, is_strict: bool) -> tuple[Verdict, str]:
         """Return the verdict and its reason."""
@@ -122,6 +138,7 @@ def check_log(name: str, lines: Iterable[str]) -> LogReport:
             continue
         for code, text in line.reading.warnings.items():
             report.warnings.setdefault(code, f"line {line.number}: {text}")
+            report.warning_counts[code] += 1
         if line.reading.node:
             report.state_line_count += 1
             test.add_reading(line.number, line.reading, line.at_us)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import gzip
 import os
 import re
@@ -20,7 +21,8 @@ from cluster.text.plaintext import GZIP_MAGIC
 
 INSTRUCTIONS: Final = (
     'to check the log of a Raft, have each node print lines such as faultline-state {"faultline_id": 0, '
-    '"role": "leader", "term": 3, "voted_for": 0}; `faultline examples DIR` has functions that do'
+    '"role": "leader", "term": 3, "voted_for": 0}; `faultline examples DIR` has functions that do. '
+    "Include stderr, and give `go test` the option -v"
 )
 _STATE_LINE: Final = re.compile(rb"faultline[-_]state:?(?:\x1b\[[\d;:]*m|[ \t])*\{")
 _INVOCATION: Final = re.compile(rb"""[:"']invoke\b|\b\d+\s+invoke\s""")  # every history has one
@@ -72,11 +74,13 @@ class Input(NamedTuple):
         except _DAMAGED_GZIP as error:
             raise UsageError(f"{self.name}: corrupt gzip file ({error})") from None
 
-    def _rewind(self) -> IO[bytes] | gzip.GzipFile:
+    def _rewind(self) -> IO[bytes] | gzip.GzipFile | codecs.StreamRecoder:
         self.file.seek(0)
-        is_compressed = self.file.read(len(GZIP_MAGIC)) == GZIP_MAGIC
+        start = self.file.read(len(GZIP_MAGIC))
         self.file.seek(0)
-        return gzip.GzipFile(fileobj=self.file, mode="rb") if is_compressed else self.file
+        if start in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):  # as PowerShell's `>` writes
+            return codecs.EncodedFile(self.file, "utf-8", "utf-16", errors="replace")
+        return gzip.GzipFile(fileobj=self.file, mode="rb") if start == GZIP_MAGIC else self.file
 
     def _contains(self, pattern: re.Pattern[bytes]) -> bool:
         file = self._rewind()

@@ -32,7 +32,7 @@ _SHOWN_MAX: Final = 3  # of elections, and of restarts, so that a story fits on 
 _LAST_PERIOD_US: Final[Micros] = 10 * SECOND  # 6.5840's tester waits this long for an agreement
 _FAILURE: Final = re.compile(r"--- FAIL: (\S+) \(([\d.]{1,9})s\)|^panic: |^WARNING: DATA RACE")
 _TEST_MESSAGE: Final = re.compile(r"^ +\w+\.go:\d+: (.+)|^Fatal: (.+)|^(panic: .+|WARNING: DATA RACE)")
-_MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}".'
+_MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}" (in Go, Instance).'
 _MARK_TESTS: Final = f'If a new test began there, use `go test -v`, or report "{TEST_FIELD}".'
 
 
@@ -47,6 +47,7 @@ class Journal:
     """Add the lines of `group`'s test in order, each with the time of the log's last timestamp, or None.
 
     Attributes:
+        lacks_start: Whether the test has no title, and its first state is already past the first election.
         has_failed, message: Whether the test itself has reported a failure, and its last message.
     """
 
@@ -57,6 +58,7 @@ class Journal:
         self.violations: list[Violation] = []
         self.story: FailureStory | None = None
         self.losses = deque[Loss](maxlen=_EVENTS_KEPT_MAX)
+        self.lacks_start = False
         self.has_failed = False
         self.message = ""
         self._states: dict[NodeId, RaftState] = {}  # without the changes of a killed instance
@@ -90,6 +92,7 @@ class Journal:
             self._start_us = at_us if self._start_us is None else self._start_us
             self._end_us = max(self._end_us, at_us)
         for step in reading.steps:
+            self.lacks_start |= not (self._states or self.test) and step.after.term > 1
             if step.before_restart:
                 self._add_restart(step.after)
             if not reading.is_killed:
@@ -172,7 +175,7 @@ class Journal:
         parts = [f"At its end, {leader.node} led term {leader.term}" if leader else "At its end, no node led"]
         ages_us = list(map(self._find_age_us, self._elections)) if has_times else []
         if (count := sum(age_us < _LAST_PERIOD_US for age_us in ages_us)) > 1:
-            parts[0] += f", after {count} elections in {_format_seconds(ages_us[-count])}"
+            parts[0] += f", after {count} changes of leader in {_format_seconds(ages_us[-count])}"
         elif leader and ages_us and self._elections[-1].nodes == (leader.node,):
             parts[0] += f", and had for {_format_seconds(ages_us[-1])}"
         if self._last_commit:

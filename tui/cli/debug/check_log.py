@@ -19,6 +19,11 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row
 
+_WRONG_REPORTS = (
+    "if that code is right, check the reports: print them under the node's lock, after it has loaded its state, "
+    "with the right roles, and with the log's first index after a snapshot"
+)
+
 
 def check_and_print_log(source: Input, *, is_strict: bool, as_json: bool) -> tuple[Verdict, dict[str, Any]]:
     """Return the verdict. With `as_json`, also return the report; otherwise, print it."""
@@ -35,8 +40,10 @@ def check_and_print_log(source: Input, *, is_strict: bool, as_json: bool) -> tup
     lines = style.format_story(test.story) if test.story else []
     if test.has_failed and not test.story:
         lines = style.format_story(test.describe_end(), "FAILED")
+    elif test.losses and not test.story:
+        lines = style.format_story(test.describe_loss(), "WARNING")
     rows = _list_rows(report, source)
-    if (lines or test.losses) and not source.is_copy:
+    if lines and not source.is_copy:
         rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(source.name)}"))
     rows.append(("verdict", ": ".join(filter(None, (verdict.upper(), reason)))))
     print(TerminalText("\n".join([*lines, *style.format_rows((label, mask_controls(text)) for label, text in rows)])))
@@ -56,10 +63,15 @@ def _list_rows(report: LogReport, source: Input) -> list[Row]:
         ("violation", f"line {each.at_us}: {display_check(each.check_name)}: {test.name_nodes(each.evidence)}")
         for each in test.violations[1:]
     ]
-    if not test.story:
+    rows += [("also in", each) for each in report.other_violations]
+    if test.story:
+        rows.append(("note", _WRONG_REPORTS))
+    else:
         rows += [("checked", ", ".join(map(display_check, report.checks.counts)))] if report.checks.counts else []
         rows += [("unchecked", describe_unchecked(report.checks.gaps))] if report.checks.gaps else []
-    warnings = list(report.warnings.values()) if test.story and test.losses else report.list_warnings()
+    warnings = (
+        report.list_line_warnings() if test.losses and (test.story or not test.has_failed) else report.list_warnings()
+    )
     return [*rows, *(("warning", each) for each in warnings), *(("note", each) for each in report.checks.notes)]
 
 
@@ -75,6 +87,7 @@ def _build_document(report: LogReport, verdict: Verdict) -> dict[str, Any]:
             {"check": each.check_name, "line": each.at_us, "evidence": test.name_nodes(each.evidence)}
             for each in test.violations
         ],
+        "other_violations": report.other_violations,
         "story": test.describe().document(),
         "checked": report.checks.counts,
         "unchecked": report.checks.gaps,

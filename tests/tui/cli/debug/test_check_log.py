@@ -85,6 +85,30 @@ def test_next_process_can_reuse_instances(check):
     assert (code, "VIOLATION: in 1 of 2 tests" in out) == (1, True)
 
 
+def test_log_that_was_cut_between_tests_ignores_the_earlier_nodes(check):
+    leftover = state(1, "leader", 1, 1, life=9, faultline_killed=True)
+    assert check(["=== RUN   TestNext", *election(), leftover], "--strict")[0] == 0
+
+
+def test_log_that_was_cut_within_a_test_gets_a_warning(check):
+    assert "begins in the middle of a test" in check([state(0, "leader", 5, 0, life=0)])[1]
+
+
+def test_run_that_was_cut_within_a_line_does_not_hide_the_next(check):
+    assert check([*election(), election()[0][:30] + "=== RUN   TestNext", *election(life=2)])[0] == 0
+
+
+def test_each_violating_test_is_named(check):
+    second = [line.replace("TestElection", "TestNext\x1b[0m") for line in DOUBLE_VOTE]
+    assert "TestNext, from line 14: one vote per term" in check([*DOUBLE_VOTE, "ok  \traft\t3.0s", *second])[1]
+
+
+def test_utf16_log_is_read(tmp_path, capsys):
+    (tmp_path / "out.log").write_text("\r\n".join(DOUBLE_VOTE), encoding="utf-16")
+    assert run(["check", str(tmp_path / "out.log")]) == 1
+    assert "line 11  S1: votes for S2" in capsys.readouterr().out
+
+
 def test_unmarked_test_gets_advice(check):
     code, out = check([*election(), *election(life=2)])
     assert (code, '"faultline_test"' in out) == (1, True)
@@ -109,7 +133,11 @@ def test_restart_that_loses_an_entry_is_a_warning_and_explains_a_violation(check
     ]
     code, out = check(lines)
     assert code == 0
-    assert "at line 8, S1 appends entry 1 (AppendEntries); at line 10, S1 restarts without entry 1" in out
+    assert [line.strip() for line in out.splitlines()[:3]] == [
+        "WARNING  A restart lost state, so a persist may be missing.",
+        "line 8  S1 appends entry 1 (AppendEntries)",
+        "line 10  S1 restarts without entry 1",
+    ]
     assert check(lines, "--strict")[0] == 1
     code, out = check(
         [*lines, state(2, "candidate", 2, 2), state(1, "follower", 2, 2, life=2), state(2, "leader", 2, 2)]
