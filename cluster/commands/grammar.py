@@ -180,6 +180,8 @@ def _take_aim(line: Line) -> None:
         duration = words[-2:] if words[-2].key == "for" else words[-1:]
         end = duration[0].column - 1
     line.after = strip_outer_quotes(line.text[begin:end]).strip()
+    if line.after.startswith('"') and line.after.count('"') == 1:
+        raise ParseError(begin + 2, "the request has no closing quote")
     if not line.after:
         raise incomplete_command(line.text, "a part of a request, such as COMMIT or POST /orders")
     words[index:] = duration

@@ -297,10 +297,11 @@ def _reject_common_mistakes(document: dict[str, Any], path: str) -> None:
     if not servers and "servers" not in document:
         reason = "the file has no [server.NAME] table; to get sample files, run: faultline examples DIR"
         raise ServerFileError(path, "server", reason)
+    for kind in ("server", "setup", "check"):
+        for name, table in document[kind].items() if isinstance(document.get(kind), dict) else ():
+            if isinstance(table, dict) and (key := next(filter(table.__contains__, _TOP_LEVEL_SETTINGS), None)):
+                raise ServerFileError(path, f"{kind}.{name}.{key}", "put this key at the top, before any [table]")
     for name, table in servers.items() if isinstance(servers, dict) else ():
-        for key in _TOP_LEVEL_SETTINGS if isinstance(table, dict) else ():
-            if key in table:
-                raise ServerFileError(path, f"server.{name}.{key}", "put this key at the top, before any [table]")
         match table:
             case {"disk_size": int(size)}:
                 raise ServerFileError(

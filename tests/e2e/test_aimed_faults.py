@@ -84,4 +84,6 @@ async def test_fault_that_never_strikes_makes_the_run_vacuous(tmp_path):
         assert (await lab.run("heal")).detail.endswith("cancelled 1 waiting fault")
         report = await lab.finish()
     assert report.verdict == "vacuous"
-    assert report.reason.endswith("no later request matched `DELETE /charges`; its target sent `POST /charges/?`")
+    assert report.reason.endswith(
+        "no later request matched `DELETE /charges`; without their values, its target sent `POST /charges/?`"
+    )

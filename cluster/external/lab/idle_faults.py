@@ -55,15 +55,15 @@ class IdleFaults:
         self._idle: dict[str, ActiveFault] = {}  # the first fault with each text
         self._effective: set[str] = set()
         self._previous: dict[tuple[str, str], LinkTraffic] = {}
-        self._misses: dict[str, str] = {}  # why each aimed fault never struck, by its text
+        self.misses: dict[str, str] = {}  # why each aimed fault never struck, by its text
 
     def record_aimed(self, text: str, miss: str) -> None:
         """Record that an aimed fault has struck, or else the reason `miss`."""
         if not miss:
             self._effective.add(text)
-            self._misses.pop(text, None)
+            self.misses.pop(text, None)
         elif text not in self._effective:
-            self._misses[text] = f"'{text}' never struck: {miss}"
+            self.misses[text] = f"'{text}' never struck: {miss}"
 
     def record_active(self, fault: ActiveFault) -> None:
         is_watched = isinstance(fault.command, model.Disk) or any(
@@ -103,7 +103,7 @@ class IdleFaults:
 
     def describe(self) -> list[str]:
         idle = [self._describe(fault) for fault in self._idle.values() if not _fills_disk(fault)]
-        return [*idle, *self._misses.values()]
+        return [*idle, *self.misses.values()]
 
     def index_commands(self) -> dict[str, str]:
         """Return the command of each fault, by its text in `describe`."""
@@ -121,7 +121,7 @@ class IdleFaults:
     def explain_vacuity(self) -> str:
         """Describe an idle fault on clients or a miss, or return "". Such a run did not test the application."""
         on_clients = (self._describe(fault) for fault in self._idle.values() if CLIENT in fault.targets)
-        return [*on_clients, *self._misses.values(), self.failed_action][0]
+        return [*on_clients, *self.misses.values(), self.failed_action][0]
 
     def _describe(self, fault: ActiveFault) -> str:
         subject = f"fault #{fault.id} ({display_command(fault.text)})"

@@ -5,7 +5,7 @@ pattern. It then strikes that target alone, once, before the target can read the
 other faults wait until the response arrives, so the request has taken effect.
 
 A pattern matches if it occurs in the shapes (see `cluster.net.decoding`) of one write. Case, spacing and quotes do not
-matter, a number matches any number, and `…` stands for any text.
+matter, a number or a placeholder matches any value, and `…` stands for any text.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _SHAPE_CHARS_MAX: Final = 60  # for each request in a story's line
 _COMMITS: Final = ("COMMIT", "END")  # alone, they do not say which transaction they end
 _SHAPES_LISTED_MAX: Final = 4
 _IGNORED: Final = re.compile(r"""[\s"']+""")
-_NUMBER: Final = re.compile(r"\$?\b\d+\b")
+_VALUES: Final = re.compile(r"(?:\$?\b\d+\b|%s|\?)(?:\s*,\s*(?:\$?\d+\b|%s|\?))*")  # a shape has one `?` for a list
 
 
 class Write(NamedTuple):
@@ -58,7 +58,7 @@ class Write(NamedTuple):
 
 @lru_cache(maxsize=1_024)
 def _simplify(text: str) -> str:
-    return _IGNORED.sub("", _NUMBER.sub("?", normalize_characters(text).casefold()))
+    return _IGNORED.sub("", _VALUES.sub("?", normalize_characters(text).casefold()))
 
 
 def _shorten(shape: str) -> str:
@@ -71,7 +71,7 @@ def describe_miss(pattern: str, labels: Iterable[str]) -> str:
     if not known:
         return "its target sent no request that faultline can decode (PostgreSQL, Redis or HTTP/1, without TLS)"
     listed = ", ".join(known[:_SHAPES_LISTED_MAX]) + (", …" if known[_SHAPES_LISTED_MAX:] else "")
-    return f"no later request matched `{pattern}`; its target sent {listed}"
+    return f"no later request matched `{pattern}`; without their values, its target sent {listed}"
 
 
 class RequestLog:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from collections import Counter
 from collections.abc import Callable, Sequence
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
@@ -46,6 +47,7 @@ class ApplicationChecks:
         self._callers = {CLIENT, *([each.node for each in spec.servers if each.is_driver] or spec.nodes)}
         self._answered_before_work: int | None = None
         self._answered_in_work: int | None = None
+        self._sent_before_work = Counter[str]()
 
     def count_answered(self) -> int:
         """Return how many requests were answered between the first and the last run of the checks."""
@@ -55,6 +57,20 @@ class ApplicationChecks:
 
     def _count_responses(self) -> int:
         return sum(link.responses for link in self._list_links() if link.target in self._callers)
+
+    def _count_sent(self) -> Counter[str]:
+        counts = Counter[str]()
+        for link in self._list_links():
+            counts[link.source] += link.reads if link.target in (CLIENT, *self._spec.nodes) else 0
+        return counts
+
+    def _warn_of_unused_servers(self) -> None:
+        """A check of a database that the application has never reached passes all too easily."""
+        sent = self._count_sent() - self._sent_before_work
+        for server in self._spec.servers:
+            if server.proxied and not sent[server.node]:
+                text = f"{server.name} served no request during the work; check that programs connect to its proxy port"
+                self._outbox.report_problem("", f"unused {server.name}", text, ProblemKind.WARNING)
 
     async def run_first(self) -> None:
         """Report the first check that fails as an error in the file."""
@@ -70,12 +86,14 @@ class ApplicationChecks:
             self._outbox.emit(CheckStatusChanged(self._clock.machine_us, check.name, OK, "", checked_count=0))
         if self._spec.checks:
             self._answered_before_work = self._count_responses()
+            self._sent_before_work = self._count_sent()
 
     async def run_last(self) -> None:
         if not self._spec.checks:
             return
         await asyncio.sleep(_DRAIN_S)
         self._answered_in_work = self.count_answered()
+        self._warn_of_unused_servers()
         # The checks that wait come first, so that the others also see what the application does while it catches up.
         for check in sorted(self._spec.checks, key=lambda each: not each.within_us):
             state, evidence = await self._run_until_true(check)

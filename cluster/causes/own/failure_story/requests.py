@@ -15,7 +15,8 @@ contain it. A fault selects those around it, as in this story of a lock:
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+import sys
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
@@ -27,8 +28,10 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.traffic import RequestRecord
 from cluster.text.durations import format_duration
 
-REQUESTS_MAX: Final = 7  # most take two rows, and the story must fit on a screen
-_ID_REQUESTS_MAX = 5
+REQUESTS_MAX: Final = 8  # most take two rows, and the story must fit on a screen
+_ID_REQUESTS_MAX = 6
+_POLLS_MIN = 3  # equal results in a row, after which another result is news
+_SIBLINGS_MAX = 3
 _WRITES_MAX = 2  # on one side of a fault
 _SLOW_US: Micros = SECOND  # such a response has waited for something, as for a row's lock
 _SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`
@@ -49,6 +52,7 @@ _READ = re.compile(
     r"|smembers|sismember|zrevrange\w*|zscore|watch|multi|p?subscribe|publish)\b"
 )
 _TABLE = re.compile(r"(?i)(?:^update|\sinto|\sfrom)\s(\S+)")
+_COLUMNS = re.compile(r"(?i)^select\s.*?\sfrom\b")
 _BEGIN = re.compile(r"(?i)(?:begin|start\stransaction)\b[^;]*;?")
 _END = re.compile(r"(?i)(?:commit|end|rollback);?")
 
@@ -90,6 +94,12 @@ def _is_write(request: RequestRecord) -> bool:
     return not _READ.match(request.shape)
 
 
+def _find_subject(request: RequestRecord) -> str:
+    """Return a request's table, or else its key or path."""
+    table = _TABLE.search(request.shape)
+    return table[1] if table else request.shape.rpartition(" ")[2]
+
+
 def _find_unit_of_work(requests: Sequence[RequestRecord]) -> list[RequestRecord]:
     """Return a program's last requests, since its longest rest in the last round of its loop."""
     shapes: set[str] = set()
@@ -111,10 +121,15 @@ class RequestStory:
         self._requests = sorted(requests, key=lambda each: each.id)
         self._names = names
         self._id, named = find_id(evidence, self._requests)
-        # Writes say more than reads, and an attempt that was refused has done nothing.
-        ranked = sorted(named, key=lambda each: (not _is_write(each), each.is_error))
+        self._all_named = named
+        # A read after the last write only shows the damage again.
+        last_us = max((max(each.sent_us, each.ended_us) for each in named if _is_write(each)), default=sys.maxsize)
+        # Writes say more than reads. A Lua script hides what it does, and a refused attempt has done nothing.
+        ranked = sorted(
+            (each for each in named if each.sent_us <= last_us),
+            key=lambda each: (not _is_write(each), each.shape.startswith("EVAL"), each.is_error),
+        )
         self._named = sorted(ranked[:_ID_REQUESTS_MAX], key=lambda each: each.id)
-        self._named_count = len(named)
 
     def describe_named(self) -> list[StoryLine]:
         """Describe the requests with the check's ID. Each line's period begins at the previous one."""
@@ -132,7 +147,7 @@ class RequestStory:
         struck = {fault: self._find_struck(fault) for fault in faults}
         chosen = dict.fromkeys([*filter(None, struck.values()), *self._named])
         for fault in faults[:1]:
-            chosen |= dict.fromkeys(self._list_sequels(fault))
+            chosen |= dict.fromkeys([*self._list_takeover(fault), *self._list_sequels(fault)])
             if not self.is_interrupted_by(fault):  # otherwise the requests with the ID already show what it did
                 around = [each for each in self._list_around(fault, struck[fault]) if each not in chosen]
                 chosen |= dict.fromkeys(around[: max(0, REQUESTS_MAX - len(chosen))])
@@ -140,11 +155,46 @@ class RequestStory:
         remark = ""
         if self._named:
             count = sum(_contains(each, self._id) for each in shown)
-            share = "all" if count >= self._named_count else f"{count} of the {self._named_count}"
-            remark = f"These include {share} recorded requests with {self._id}."
+            share = "all" if count >= len(self._all_named) else f"{count} of the {len(self._all_named)}"
+            remark = f"These include {share} recorded requests with {self._id}.{self._describe_missing()}"
         began = {fault.line.at_us: fault.line.fault for fault in faults}  # a pause begins at the time of its request
         lines = (self._describe(each, shown, each.sent_us) for each in shown)
         return [replace(line, fault=began.get(line.at_us, 0)) for line in lines], remark
+
+    def _describe_missing(self) -> str:
+        """Name the write that similar IDs have, and the check's ID lacks."""
+        first = self._all_named[0]
+        digits = r"[0-9a-f]" if re.search(r"\d[a-f]", self._id) else r"\d"
+        pattern = re.compile(rf"\b{re.sub(digits, lambda _: digits, re.escape(self._id))}\b")
+        texts = (each.text for each in self._requests if each.shape == first.shape)
+        found = (word for text in texts for word in pattern.findall(text) if _find_word(first.text, word) < 0)
+        siblings = list(dict.fromkeys(found))[:_SIBLINGS_MAX]
+        shapes = {each.shape for each in self._all_named}
+        writes = [each for each in self._requests if each.shape not in shapes and _is_write(each)]
+        matches = [{each.shape: each for each in writes if _contains(each, sibling)} for sibling in siblings]
+        counts = Counter(shape for match in matches for shape in match)
+        for sibling, match in zip(siblings, matches, strict=True):
+            for shape, request in match.items():
+                if 2 * counts[shape] > len(siblings):
+                    source = self._names.get(request.source, request.source)
+                    return f" For {sibling}, {source} also sent `{self._abridge(shape, _RESULT_CHARS_MAX)}`."
+        return ""
+
+    def _list_takeover(self, fault: Fault) -> list[RequestRecord]:
+        """Return the write with which a polling program succeeded during a fault, and the victim's last one there."""
+        polls: dict[tuple[str, str], tuple[str, int]] = {}  # the latest result, and how often in a row
+        victims: dict[str, RequestRecord] = {}  # by key or table
+        for each in filter(_is_write, self._requests):
+            if each.source in fault.line.nodes:
+                if each.sent_us <= fault.line.at_us:
+                    victims[_find_subject(each)] = each
+                continue
+            result, count = polls.get((each.source, each.shape), ("", 0))
+            is_news = each.result != result and count >= _POLLS_MIN and not each.is_error
+            if is_news and fault.line.at_us < each.sent_us <= fault.ended_us and _find_subject(each) in victims:
+                return [victims[_find_subject(each)], each]
+            polls[each.source, each.shape] = each.result, count + 1 if each.result == result else 1
+        return []
 
     def _list_sequels(self, fault: Fault) -> list[RequestRecord]:
         """Return the first writes after a fault that name the same thing by another ID, such as a delivery tag."""
@@ -226,11 +276,14 @@ class RequestStory:
         if end in shown:
             return ""
         outcome = "a failed COMMIT" if end.is_error else end.result or f"{end.text} without a response"
-        return f"then {outcome}"
+        delay_us = end.sent_us - max(request.sent_us, request.ended_us)
+        return f"then {outcome}" if delay_us < _SLOW_US else f"uncommitted for {format_duration(delay_us)}"
 
     def _abridge(self, text: str, chars_max: int) -> str:
         """Shorten a text, but keep the ID in it."""
         text = _LONG_ID.sub(lambda found: found[0] if found[0] == self._id else f"{found[0][:_HASH_CHARS]}…", text)
+        if len(text) > chars_max:
+            text = _COLUMNS.sub("SELECT … FROM", text)
         if len(text) <= chars_max:
             return text
         index = _find_word(text, self._id) if self._id else -1

@@ -44,7 +44,6 @@ from cluster.external.sim.search import edits
 from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
 from cluster.external.sim.servers.requests import PAUSE_LENGTHS_US
 from cluster.external.sim.setup import PlannedOperation, ProgramSetup
-from cluster.external.targets import kind_of
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 RUNS_MAX: Final = 250
@@ -97,19 +96,14 @@ def shrink(
         search.try_first([replace(search.best.setup, operations=search.best.writes)])
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
         search.repeat(_simplify_conditions, _remove_faults, _remove_points)
+    elif kind[0] in launcher.kind.checks and not search.setup.operations:
+        _shrink_application(search)
     else:
         # The guesses are first: each takes a few runs, and makes the exhaustive steps much cheaper.
-        if kind[0] in launcher.kind.checks:
-            _end_after_guilty_fault(search)
-        else:
-            _end_sooner(search)
+        _end_sooner(search)
         if not launcher.kind.has_messages:  # message nodes hold their first election during the workload
             _keep_nearest_faults(search)
-        _shorten_aimed_pause(search)
-        fault_count = len(search.setup.faults)
         search.repeat(_simplify_conditions, _keep_cited, _remove_faults, _remove_points, _remove_operations, _shorten)
-        if len(search.setup.faults) < fault_count:
-            _shorten_aimed_pause(search)
     search.finish()
     return search
 
@@ -288,33 +282,6 @@ def _end_sooner(search: Shrinker) -> None:
     search.try_first(edits.end_at(setup, end_us) for end_us in ends_us if end_us < setup.duration_us - SECOND)
 
 
-def _end_after_guilty_fault(search: Shrinker) -> None:
-    """Bisect for the fewest first faults that fail. An application's check runs last, so its time says nothing."""
-    setup = search.setup
-    faults = edits.list_faults(setup)
-    passing, failing = 0, len(faults)
-    while failing - passing > 1 and not search.is_budget_spent():
-        count = (passing + failing) // 2
-        end_us = max(edits.find_end_us(setup, line) for line in faults[:count]) + _AFTERMATH_US
-        if search.try_first([edits.end_at(edits.with_faults(setup, faults[:count]), end_us)]) is None:
-            passing = count
-        else:
-            failing = count
-
-
-def _shorten_aimed_pause(search: Shrinker) -> None:
-    """Try the shorter lengths of a sole aimed pause, which then hints at the lease or the timeout that it outlasts."""
-    setup = search.setup
-    match edits.list_faults(setup):
-        case [ScriptLine(command=model.Pause(after=after) as pause) as line] if after:
-            lines = [replace(line, command=replace(pause, for_us=each)) for each in PAUSE_LENGTHS_US]
-            search.try_first(
-                edits.end_at(edits.with_faults(setup, [each]), edits.find_end_us(setup, each) + _AFTERMATH_US)
-                for each in lines
-                if edits.find_end_us(setup, each) < edits.find_end_us(setup, line)
-            )
-
-
 def _shorten(search: Shrinker) -> None:
     """Remove the idle time after the last input, and before the first. The nodes may need some, as for an election."""
     setup = search.setup
@@ -322,8 +289,6 @@ def _shorten(search: Shrinker) -> None:
     last_us = max(times_us + [line.at_us for line in search.best.injected], default=0)
     ends_us = (last_us + margin_us for margin_us in (10 * MS, SECOND, 4 * SECOND))
     search.try_first(edits.end_at(setup, end_us) for end_us in ends_us if end_us < setup.duration_us - SECOND)
-    if kind_of(setup.options.servers).is_application and not (setup.operations or setup.script or setup.crash_points):
-        search.try_first([edits.close_gaps(search.setup, _AFTERMATH_US)])  # such as that of a removed long pause
     search.try_first(edits.start_at(search.setup, min(times_us, default=0) - idle_us) for idle_us in (0, 5 * SECOND))
 
 
@@ -390,6 +355,49 @@ def _remove_points(search: Shrinker) -> None:
                 replace(edits.with_faults(setup, lines), duration_us=max(setup.duration_us, plain.at_us + MS))
             )
         search.try_first(guesses)
+
+
+# ---- applications ---------------------------------------------------------------------------------------------------
+
+
+def _shrink_application(search: Shrinker) -> None:
+    """Each run starts a whole stack, so take only the steps that simplify the story."""
+    _end_after_guilty_fault(search)
+    _keep_nearest_faults(search)
+    _remove_faults(search)
+    _remove_points(search)
+    _shorten_aimed_pause(search)
+    if search.setup.faults and not (search.setup.script or search.setup.crash_points):
+        search.try_first([edits.close_gaps(search.setup, _AFTERMATH_US)])  # such as that of a removed long pause
+    elif not search.setup.faults:
+        _end_sooner(search)
+
+
+def _end_after_guilty_fault(search: Shrinker) -> None:
+    """Bisect for the fewest first faults that fail. An application's check runs last, so its time says nothing."""
+    setup = search.setup
+    faults = edits.list_faults(setup)
+    passing, failing = 0, len(faults)
+    while failing - passing > 1 and not search.is_budget_spent():
+        count = (passing + failing) // 2
+        end_us = max(edits.find_end_us(setup, line) for line in faults[:count]) + _AFTERMATH_US
+        if search.try_first([edits.end_at(edits.with_faults(setup, faults[:count]), end_us)]) is None:
+            passing = count
+        else:
+            failing = count
+
+
+def _shorten_aimed_pause(search: Shrinker) -> None:
+    """Try the shorter lengths of a sole aimed pause, which then hints at the lease or the timeout that it outlasts."""
+    setup = search.setup
+    match edits.list_faults(setup):
+        case [ScriptLine(command=model.Pause(after=after) as pause) as line] if after:
+            lines = [replace(line, command=replace(pause, for_us=each)) for each in PAUSE_LENGTHS_US]
+            search.try_first(
+                edits.end_at(edits.with_faults(setup, [each]), edits.find_end_us(setup, each) + _AFTERMATH_US)
+                for each in lines
+                if edits.find_end_us(setup, each) < edits.find_end_us(setup, line)
+            )
 
 
 # ---- operations -----------------------------------------------------------------------------------------------------

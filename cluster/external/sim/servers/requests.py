@@ -19,12 +19,13 @@ from msgspec.structs import replace
 from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.lab.idle_faults import IdleFaults
 from cluster.external.protocol.outbox import Clock
 from cluster.external.proxy.requests import RequestLog, RequestReader, Write, describe_miss
 from cluster.external.sim.run.commands import AimedFault, CommandRunner
 from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
 from cluster.external.sim.servers.fleet import ServerFleet
-from cluster.external.sim.servers.strikes import ServerStriker
+from cluster.external.sim.servers.strikes import ServerStriker, find_warm_up_us
 from cluster.external.sim.servers.tcp import Endpoint
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.targets import kind_of
@@ -37,7 +38,6 @@ from cluster.telemetry.traffic import CrashObserved
 # The verb that each kind of random fault contributes. A partition that begins during a request loses its response too.
 _VERBS: Final = {"pause": "pause", "crash": "crash", "partition": "lose-response"}
 _SHAPES_MAX: Final = 1_000  # a plain word in a key or a path makes a new shape
-_LEARNING_US: Final[Micros] = SECOND  # meanwhile the usual shapes become known
 _PATIENCE_US: Final[Micros] = SECOND  # for the chosen shape, which may never come again
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a request can come in a shrunk run
 _CRASH_MS: Final = (100, 600)
@@ -60,7 +60,7 @@ class _Aimer:
         self._long_pause_us = self._rng.choice(_LONG_PAUSES_MS) * MS
         self._turns: dict[str, int] = {}  # how often each label was chosen
         self._label = ""
-        self._choose_at_us: Micros = _LEARNING_US
+        self._choose_at_us: Micros = find_warm_up_us(setup)
 
     def record(self, label: str) -> None:
         if len(self._turns) < _SHAPES_MAX:
@@ -140,20 +140,19 @@ class RequestStriker:
             self._report(CrashObserved(self._clock.lab_us, node, write.describe_point(), request=write.request))
         return has_begun
 
-    def stop(self) -> str:
-        """Give up the faults that still wait. Return why that makes the run vacuous, or ""."""
+    def stop(self, idle_faults: IdleFaults) -> None:
+        """Give up the faults that still wait, and report the script's lines that have never struck."""
         self._began_us = None
         for aimed in list(self._commands.aimed):
             labels = (write.label for node in aimed.command.targets for write in self._sent_us[node])
             miss = describe_miss(aimed.command.after, labels)
-            if aimed.execution.is_random:
+            if aimed.execution.is_random and aimed.execution.line not in self._chosen:
                 self._fleet.notes.setdefault(MISSED_POINT_NOTE, f"'{aimed.command.verb}' never struck: {miss}")
             self._commands.give_up(aimed, miss)
         for result in self._commands.results.snapshot():
             command = executed_command(result.line.command)
             if isinstance(command, model.Aimable) and result.overall.outcome is CommandOutcome.CANCELLED:
-                return f"line {result.line.number} of the script never struck: {result.overall.detail}"
-        return ""
+                idle_faults.record_aimed(command.canonical(), result.overall.detail)
 
     def resolve_setup(self, setup: ProgramSetup) -> ProgramSetup:
         """Return `setup` with the strikes so far."""

@@ -127,7 +127,7 @@ class ServerRun(Run):
         has_probes = any(server.client or server.role or server.members for server in file.servers)
         if not (has_probes or engine.states.is_active or file.is_application):
             notes["no state"] = "no valid state line arrived; if the servers print any, use stderr or flush each line"
-        if os.geteuid() == 0 and any(program.user for program in file.programs):
+        if os.geteuid() == 0 and any(program.user for program in file.programs) and not file.is_application:
             notes["user"] = "simulated servers see the account nobody, but keep root's permissions despite `user`"
         if outcome.verdict is Verdict.VACUOUS and engine.common_error:
             notes["common error"] = engine.common_error
@@ -157,7 +157,7 @@ class ServerRun(Run):
             return self._add_recovery_witness(outcome)
         if self._recovery.hint:
             return replace(outcome, notes={**notes, "recovery": f"recovery was not checked: {self._recovery.hint}"})
-        if outcome.verdict is not Verdict.VACUOUS:
+        if outcome.verdict is not Verdict.VACUOUS or outcome.reason in self._checkers.idle_faults.misses.values():
             return outcome
         has_waited = Extension.NO_SERVICE in outcome.extensions
         lacks_election = has_waited and self._roles.is_raft and bool(self._roles.describe_idleness())
@@ -197,8 +197,7 @@ class ServerRun(Run):
             self._run_until(self._is_history_violated, self._began_us + self._ended_us)
             self._ended_us = self._elapsed_us
         self._points.stop()
-        if reason := self._requests.stop():
-            self._checkers.idle_faults.failed_action = reason
+        self._requests.stop(self._checkers.idle_faults)
 
     def _admit_operation(self, at_us: Micros) -> bool:
         return self._commands.striker.pacer.admit_operation(at_us)

@@ -23,6 +23,8 @@ from cluster.external.sim.servers.pacing import FAILOVER_MAX_US, SLOW_US, Pacer
 from cluster.external.sim.setup import ProgramSetup, list_verbs
 from cluster.external.targets import kind_of
 
+# An application first runs unharmed, so that its usual requests become known, and enough of them succeed.
+_WARM_UP_US: Final[Micros] = 3 * SECOND
 _ROUND_WRITES: Final = (1, 2, 4, 12)
 _DELAYS_US: Final = (1, 1, 300, 3 * MS)  # mostly before a sync or replication that the acknowledgement did not await
 _FAILOVER_CHANCE: Final = 0.6  # the other strikes test quick restarts, followers and odd partitions
@@ -33,6 +35,10 @@ _QUICK_MS: Final = (20, 1_500)
 _LONG_MS: Final = (1_000, 10_000)  # enough for most failure detectors
 _REST_MS: Final = (0, 2_000)  # so that some strikes hit a server that is still catching up
 _ACTION_REST_MS: Final = (0, 12_000)  # etcd and Consul change their members only after 5 and 10 s of health
+
+
+def find_warm_up_us(setup: ProgramSetup) -> Micros:
+    return min(_WARM_UP_US, setup.duration_us // 4)
 
 
 class ServerStriker(StrikeQueue):
@@ -64,7 +70,7 @@ class ServerStriker(StrikeQueue):
         self._admitted: list[str] = []
         self._write_count = 0
         self._writes_left = FIRST_ROUND_WRITES
-        self._rest_until_us = self._sample_us(_REST_MS)
+        self._rest_until_us = self._sample_us(_REST_MS) + (find_warm_up_us(setup) if target.is_application else 0)
 
     def _sample_us(self, range_ms: tuple[int, int]) -> Micros:
         return self._rng.between(*range_ms) * MS

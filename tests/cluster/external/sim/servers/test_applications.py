@@ -16,7 +16,7 @@ from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
 from cluster.server_file.passwords import MASK
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
-from tests.e2e.shop import DRIVER, check_table, describe_shop
+from tests.e2e.shop import API, DRIVER, check_table, describe_shop
 from tests.programs import needs
 from tui.cli.own.examples import EXAMPLES_DIR
 
@@ -202,7 +202,7 @@ def test_lost_response_has_taken_effect_and_its_values_are_stored_only_if_allowe
     order = re.fullmatch(r"order (A\d+) was charged 2 times", story.headline)[1]
     request = f'POST /charges {{"order": "{order}"}} → 201 Created' if keeps_values else "POST /charges → 201"
     request = f"checkout to payments: {request}"
-    loss = "the response is lost: the connection of checkout is reset"
+    loss = "the response to checkout is lost, and that connection is reset"
     assert [line.text for line in story.lines[:-1]] == [request, loss, request]
     assert [line.request.loss for line in story.lines if line.request] == ["response", ""]
 
@@ -212,7 +212,8 @@ def test_scripted_fault_whose_request_never_comes_makes_the_run_vacuous(run):
     outcome = run(text, "at 0.5 crash checkout after COMMIT")
     assert (outcome.verdict, outcome.reason) == (
         "vacuous",
-        "line 1 of the script never struck: no later request matched `COMMIT`; its target sent `POST /charges`",
+        "'crash n2 after \"COMMIT\"' never struck: no later request matched `COMMIT`; "
+        "without their values, its target sent `POST /charges`",
     )
 
 
@@ -234,3 +235,10 @@ def test_application_that_rejects_every_request_is_vacuous(run, tmp_path):
     (tmp_path / "shop.py").write_text((EXAMPLES_DIR / "shop.py").read_text().replace("(201)", "(500)"))
     outcome = run((EXAMPLES_DIR / "shop.toml").read_text())
     assert (outcome.verdict, outcome.answered) == ("vacuous", 0)
+
+
+def test_server_that_the_application_never_reaches_gets_a_warning(run):
+    idle = python_table("server.db", API, "ports = ['client']\nproxied = ['client']")
+    outcome = run(describe_shop(idle + check_table("true", "true")))
+    [warning] = outcome.warnings.values()
+    assert "db served no request" in warning
