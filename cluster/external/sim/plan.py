@@ -294,6 +294,8 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         return setup
     faults = _generate_faults(plan, SeededRng(seed, "faults"), omitted=OUTAGE_KINDS)
     kinds = [kind for kind in possible if rng.chance(0.7)] or possible  # a run has room for only a few strikes
+    if kind_of(plan.options.servers).is_application:  # but for many faults at requests
+        kinds = possible
     return replace(setup, faults=tuple(faults), strike_kinds=tuple(kinds), keeps_lock_files="power" in kinds)
 
 

@@ -57,12 +57,14 @@ def start_at(setup: ProgramSetup, start_us: Micros) -> ProgramSetup:
 
 def close_gaps(setup: ProgramSetup, gap_max_us: Micros) -> ProgramSetup:
     """Move faults earlier, so that no period without a fault is longer than this. Operations would not move."""
-    lines, shift_us, busy_us = [], 0, 0
+    lines, points, shift_us, busy_us = [], [], 0, 0
     for line in list_faults(setup):
         shift_us += max(0, line.at_us - busy_us - gap_max_us)
         busy_us = max(busy_us, find_end_us(setup, line))
         lines.append(replace(line, at_us=line.at_us - shift_us))
-    return replace(with_faults(setup, lines), duration_us=min(setup.duration_us, busy_us + gap_max_us) - shift_us)
+        points += [replace(each, at_us=lines[-1].at_us) for each in setup.crash_points if each.holds(line)]
+    duration_us = min(setup.duration_us, busy_us + gap_max_us) - shift_us
+    return with_faults(replace(setup, crash_points=tuple(points), duration_us=duration_us), lines)
 
 
 def rotate_partition(setup: ProgramSetup) -> Iterator[ProgramSetup]:

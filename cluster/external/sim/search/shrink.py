@@ -56,6 +56,7 @@ _PAST_POINT_US: Micros = 100 * MS
 _WAIT_US: Micros = 2 * SECOND  # for a violation after the workload: a request's timeout, or a usual election
 _LEAD_US: Micros = 300 * MS  # before the first fault, for a few writes
 _AFTERMATH_US: Micros = 2 * SECOND  # an aimed fault can wait a second for its request, and a retry follows it
+_LONG_US: Micros = 30 * SECOND  # only a pause that outlasts a lease is this long
 _FEW_FAULTS = 4  # most bugs need no more
 
 _Item = TypeVar("_Item")
@@ -362,15 +363,26 @@ def _remove_points(search: Shrinker) -> None:
 
 def _shrink_application(search: Shrinker) -> None:
     """Each run starts a whole stack, so take only the steps that simplify the story."""
+    quick = [
+        line
+        for line in edits.list_faults(search.setup)
+        if edits.find_end_us(search.setup, line) - line.at_us < _LONG_US
+    ]
+    if len(quick) < len(search.setup.faults):  # without the long pause, all further runs are much cheaper
+        search.try_first([_close_gaps(edits.with_faults(search.setup, quick))])
     _end_after_guilty_fault(search)
     _keep_nearest_faults(search)
     _remove_faults(search)
     _remove_points(search)
     _shorten_aimed_pause(search)
-    if search.setup.faults and not (search.setup.script or search.setup.crash_points):
-        search.try_first([edits.close_gaps(search.setup, _AFTERMATH_US)])  # such as that of a removed long pause
-    elif not search.setup.faults:
+    if search.setup.faults:
+        search.try_first([_close_gaps(search.setup)])
+    else:
         _end_sooner(search)
+
+
+def _close_gaps(setup: ProgramSetup) -> ProgramSetup:
+    return setup if setup.script else edits.close_gaps(setup, _AFTERMATH_US)
 
 
 def _end_after_guilty_fault(search: Shrinker) -> None:

@@ -127,9 +127,8 @@ class SweepRepros:
             group.is_partly_shrunk |= best is not group.smallest
             group.smallest = best
             setup = best.setup
-            totals.detail = (
-                f"{format_count(len(setup.operations), 'operation')}, {format_count(len(setup.faults), 'fault')}"
-            )
+            work = f"{format_count(len(setup.operations), 'operation')}, " if setup.options.workload else ""
+            totals.detail = work + format_count(len(setup.faults), "fault")
 
         def count_rerun(number: int, runs_max: int) -> None:
             totals.detail = f"rerun {number}/{runs_max}"

@@ -43,10 +43,10 @@ _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a request can come in a 
 _CRASH_MS: Final = (100, 600)
 _PAUSES_MS: Final = (1_500, 3_000, 6_000)  # longer than the usual request timeouts, and than short leases
 # Just over the usual leases of 30 s, 1 and 2 minutes. Such a pause makes a run several times as costly, so each run
-# has at most one, after the quick faults, and the longer ones are rare.
+# has at most one, and the longer ones are rare. It comes first: after a crash, all workers may only poll for a lock.
 _LONG_PAUSES_MS: Final = (0, 35_000, 35_000, 35_000, 35_000, 35_000, 70_000, 130_000)
 PAUSE_LENGTHS_US: Final = tuple(sorted({each * MS for each in (*_PAUSES_MS, *_LONG_PAUSES_MS) if each}))
-_LONG_PAUSE_AFTER_US: Final[Micros] = 12 * SECOND
+_AFTER_LONG_PAUSE_US: Final[Micros] = 8 * SECOND  # extends the run further, for the quick faults
 _REST_MS: Final = (100, 600)  # mostly shorter than the rest of the other strikes, which last far longer
 
 
@@ -66,6 +66,9 @@ class _Aimer:
         if len(self._turns) < _SHAPES_MAX:
             self._turns.setdefault(label, 0)
 
+    def wants_long_pause(self, now_us: Micros) -> bool:
+        return bool(self._long_pause_us) and now_us < self._horizon_us - self._long_pause_us
+
     def choose_fault(self, label: str, verbs: list[str], now_us: Micros) -> tuple[str, Micros] | None:
         """Return the verb and the length of the fault that follows this request, if any."""
         if now_us >= self._choose_at_us:
@@ -75,8 +78,7 @@ class _Aimer:
             self._choose_at_us = now_us + _PATIENCE_US
         if label != self._label:
             return None
-        has_room = _LONG_PAUSE_AFTER_US <= now_us < self._horizon_us - self._long_pause_us
-        if self._long_pause_us and has_room and "pause" in verbs:
+        if self.wants_long_pause(now_us) and "pause" in verbs:
             verb, length_us, self._long_pause_us = "pause", self._long_pause_us, 0
         elif (verb := self._rng.choice(verbs)) == "pause":
             length_us = self._rng.choice(_PAUSES_MS) * MS
@@ -192,6 +194,8 @@ class RequestStriker:
             return None
         label = write.label
         self._aimer.record(label)
+        if "pause" in verbs and self._aimer.wants_long_pause(now_us):  # the other strikes wait for it
+            self._commands.striker.rest_after(now_us + _PATIENCE_US)
         if not self._may_strike(node) or not (fault := self._aimer.choose_fault(label, verbs, now_us)):
             return None
         verb, for_us = fault
@@ -204,6 +208,6 @@ class RequestStriker:
         [line] = parse_lines(self._setup, [f'at {at_us / SECOND:.6f} {verb} {node}{duration} after "{label}"'])
         self._commands.striker.rest_after(now_us + for_us)
         if for_us > self._setup.duration_us:  # a long pause extends the run, which would otherwise cut it short
-            self._commands.striker.pacer.await_rejoin(now_us + for_us)
+            self._commands.striker.pacer.await_rejoin(now_us + for_us + _AFTER_LONG_PAUSE_US)
         self._chosen.append(line)
         return self._commands.aim_strike(line)
