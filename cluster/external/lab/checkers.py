@@ -106,7 +106,7 @@ class UserNodeCheckers(Checkers):
         self._overlaps = LeaderOverlaps()
         self.leader_warning = ""  # about the first two leaders without a term
         self.election_failure = ""  # why state lines alone prove nothing; the caller can set it
-        self.allows_idle_partitions = False  # the caller sets it if partitions can strike nodes that are down
+        self.allows_idle_partitions = False  # the caller sets it if partitions can strike nodes that are down or idle
         self._first_bypass = ""
         self._opened_us: Micros = 0
         self._last_line_us: Micros = 0

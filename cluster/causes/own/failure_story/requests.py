@@ -182,16 +182,15 @@ class RequestStory:
 
     def _list_takeover(self, fault: Fault) -> list[RequestRecord]:
         """Return the write with which a polling program succeeded during a fault, and the victim's last one there."""
+        began_us, nodes = fault.line.at_us, fault.line.nodes
+        writes = list(filter(_is_write, self._requests))
+        victims = {_find_subject(each): each for each in writes if each.source in nodes and each.sent_us <= began_us}
         polls: dict[tuple[str, str], tuple[str, int]] = {}  # the latest result, and how often in a row
-        victims: dict[str, RequestRecord] = {}  # by key or table
-        for each in filter(_is_write, self._requests):
-            if each.source in fault.line.nodes:
-                if each.sent_us <= fault.line.at_us:
-                    victims[_find_subject(each)] = each
+        for each in writes:
+            if each.source in nodes or not began_us < each.sent_us <= fault.ended_us or each.is_error or each.loss:
                 continue
             result, count = polls.get((each.source, each.shape), ("", 0))
-            is_news = each.result != result and count >= _POLLS_MIN and not each.is_error
-            if is_news and fault.line.at_us < each.sent_us <= fault.ended_us and _find_subject(each) in victims:
+            if each.result != result and count >= _POLLS_MIN and _find_subject(each) in victims:
                 return [victims[_find_subject(each)], each]
             polls[each.source, each.shape] = each.result, count + 1 if each.result == result else 1
         return []

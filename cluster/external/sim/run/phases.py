@@ -116,7 +116,7 @@ class Run(ABC):
         )
         # The setup only outlines the servers, without the effects of their actions.
         self._checkers.revisions = RevisionCheck(launcher.kind.servers, is_simulated=True)
-        self._checkers.allows_idle_partitions = setup.is_explored
+        self._checkers.allows_idle_partitions = setup.is_explored or (launcher.kind.is_application and not setup.script)
         self._events.listen(self._checkers.handle_event)
         self._events.listen(self._record_violation)
         file = launcher.servers

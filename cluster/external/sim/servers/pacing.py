@@ -45,6 +45,7 @@ class Pacer:
     def __init__(self, setup: ProgramSetup, *, can_fail_over: bool) -> None:
         self._setup = setup
         self._is_adaptive = bool(setup.duration_max_us)
+        self._can_fail_over = can_fail_over
         self._may_wait = self._is_adaptive and can_fail_over
         self.written_us: Micros = 0
         self._admitted_us: Micros = 0
@@ -130,6 +131,6 @@ class Pacer:
         extensions = []
         if min(self.end_us, self._usual_end_us) > self._setup.duration_us:
             extensions.append(Extension.NO_SERVICE if self.lacks_service else Extension.SLOW_START)
-        if self.end_us >= self._usual_end_us + SECOND:
+        if self._can_fail_over and self.end_us >= self._usual_end_us + SECOND:  # or else it was for a long pause
             extensions.append(Extension.SLOW_FAILOVER if self.failovers_us else Extension.NO_FAILOVER)
         return tuple(extensions)
