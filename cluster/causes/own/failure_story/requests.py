@@ -241,6 +241,8 @@ class RequestStory:
             text += " → no response"
         if request.result and not request.loss and request.ended_us - request.sent_us >= _SLOW_US:
             text += f" after {format_duration(request.ended_us - request.sent_us)}"
+        if request.result and request.loss == "connection":  # as after a timeout
+            text += ", never read"
         if ending := self._describe_ending(request, shown):
             text += f", {ending}"
         source, target = (self._names.get(end, end) for end in (request.source, request.target))

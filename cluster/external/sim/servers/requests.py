@@ -38,7 +38,9 @@ from cluster.telemetry.traffic import CrashObserved
 # The verb that each kind of random fault contributes. A partition that begins during a request loses its response too.
 _VERBS: Final = {"pause": "pause", "crash": "crash", "partition": "lose-response"}
 _SHAPES_MAX: Final = 1_000  # a plain word in a key or a path makes a new shape
-_PATIENCE_US: Final[Micros] = SECOND  # for the chosen shape, which may never come again
+# A library sends many shapes only when it starts. Waiting for several at once wastes less of a run on those.
+_SHAPES_PER_CANDIDATE: Final = 5
+_PATIENCE_US: Final[Micros] = SECOND  # for the chosen shapes, which may never come again
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a request can come in a shrunk run
 _CRASH_MS: Final = (100, 600)
 _PAUSES_MS: Final = (1_500, 3_000, 6_000)  # longer than the usual request timeouts, and than short leases
@@ -59,7 +61,7 @@ class _Aimer:
         self._horizon_us = setup.duration_max_us or setup.duration_us
         self._long_pause_us = self._rng.choice(_LONG_PAUSES_MS) * MS
         self._turns: dict[str, int] = {}  # how often each label was chosen
-        self._label = ""
+        self._labels: list[str] = []  # the first of these to be sent is struck
         self._choose_at_us: Micros = find_warm_up_us(setup)
 
     def record(self, label: str) -> None:
@@ -72,11 +74,13 @@ class _Aimer:
     def choose_fault(self, label: str, verbs: list[str], now_us: Micros) -> tuple[str, Micros] | None:
         """Return the verb and the length of the fault that follows this request, if any."""
         if now_us >= self._choose_at_us:
-            fewest = min(self._turns.values())
-            self._label = self._rng.choice([each for each, turns in self._turns.items() if turns == fewest])
-            self._turns[self._label] += 1
+            labels = self._rng.sample(list(self._turns), len(self._turns))
+            labels.sort(key=self._turns.__getitem__)
+            self._labels = labels[: 1 + len(labels) // _SHAPES_PER_CANDIDATE]
             self._choose_at_us = now_us + _PATIENCE_US
-        if label != self._label:
+            for each in self._labels:
+                self._turns[each] += 1
+        if label not in self._labels:
             return None
         if self.wants_long_pause(now_us) and "pause" in verbs:
             verb, length_us, self._long_pause_us = "pause", self._long_pause_us, 0
@@ -84,7 +88,9 @@ class _Aimer:
             length_us = self._rng.choice(_PAUSES_MS) * MS
         else:
             length_us = self._rng.between(*_CRASH_MS) * MS if verb == "crash" else 0
-        self._label = ""
+        for each in self._labels:
+            self._turns[each] -= each != label  # the others have not had their turn
+        self._labels = []
         self._choose_at_us = now_us + length_us + self._rng.between(*_REST_MS) * MS
         return verb, length_us
 
