@@ -18,13 +18,14 @@ import re
 import sys
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.suspects import Fault
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.traffic import RequestRecord
 from cluster.text.durations import format_duration
 
@@ -36,6 +37,7 @@ _WRITES_MAX = 2  # on one side of a fault
 _SLOW_US: Micros = SECOND  # such a response has waited for something, as for a row's lock
 _SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`
 _NEARBY_US: Micros = 3 * SECOND  # an earlier or later request belongs to other work
+_ROUND_TRIPS_US: Micros = 100 * MS  # the end of a partition lets all of its programs continue at once
 _TEXT_CHARS_MAX = 90
 _RESULT_CHARS_MAX = 50
 _LABEL_CHARS_MAX = 30
@@ -82,7 +84,13 @@ def _has_digit(word: str) -> bool:
 
 def _contains(request: RequestRecord, word: str) -> bool:
     texts = (request.text, request.result) if len(word) >= _ID_CHARS_MIN else (request.text,)
-    return any(word in text and _find_word(text, word) >= 0 for text in texts) and _find_word(request.shape, word) < 0
+    has_word = any(word in text and _find_word(_drop_other_ids(text, word), word) >= 0 for text in texts)
+    return has_word and _find_word(request.shape, word) < 0
+
+
+def _drop_other_ids(text: str, word: str) -> str:
+    """A part of a UUID can look like a short ID."""
+    return text if _LONG_ID.search(word) else _LONG_ID.sub("", text)
 
 
 def _find_word(text: str, word: str) -> int:
@@ -112,6 +120,23 @@ def _find_unit_of_work(requests: Sequence[RequestRecord]) -> list[RequestRecord]
         return requests[index].sent_us - requests[index - 1].sent_us if index else _NEARBY_US
 
     return list(requests[max(range(start, len(requests)), key=measure_rest_us, default=0) :])
+
+
+def _find_stalled(requests: Sequence[RequestRecord], fault: Fault) -> RequestRecord | None:
+    """Return the request that a fault has delayed with the most work before it, such as the taking of a lock."""
+    stalled = (
+        each
+        for each in requests
+        if each.result and min(each.ended_us, fault.ended_us) - max(each.sent_us, fault.line.at_us) >= _SLOW_US
+    )
+
+    def measure_work(request: RequestRecord) -> int:
+        return len(
+            _find_unit_of_work([each for each in requests if each.source == request.source and each.id <= request.id])
+        )
+
+    has_victim = fault.verb in ("pause", "crash") and any(each.source in fault.line.nodes for each in requests)
+    return None if has_victim else max(islice(stalled, _SAME_SHAPE_MAX), key=measure_work, default=None)
 
 
 class RequestStory:
@@ -148,7 +173,8 @@ class RequestStory:
         chosen = dict.fromkeys([*filter(None, struck.values()), *self._named])
         for fault in faults[:1]:
             chosen |= dict.fromkeys([*self._list_takeover(fault), *self._list_sequels(fault)])
-            if not self.is_interrupted_by(fault):  # otherwise the requests with the ID already show what it did
+            # Otherwise the requests with the ID already show what the fault did.
+            if not self.is_interrupted_by(fault) and (fault.verb == "pause" or struck[fault] not in self._named):
                 around = [each for each in self._list_around(fault, struck[fault]) if each not in chosen]
                 chosen |= dict.fromkeys(around[: max(0, REQUESTS_MAX - len(chosen))])
         shown = sorted(chosen, key=lambda each: each.id)
@@ -166,7 +192,7 @@ class RequestStory:
         first = self._all_named[0]
         digits = r"[0-9a-f]" if re.search(r"\d[a-f]", self._id) else r"\d"
         pattern = re.compile(rf"\b{re.sub(digits, lambda _: digits, re.escape(self._id))}\b")
-        texts = (each.text for each in self._requests if each.shape == first.shape)
+        texts = (_drop_other_ids(each.text, self._id) for each in self._requests if each.shape == first.shape)
         found = (word for text in texts for word in pattern.findall(text) if _find_word(first.text, word) < 0)
         siblings = list(dict.fromkeys(found))[:_SIBLINGS_MAX]
         shapes = {each.shape for each in self._all_named}
@@ -211,7 +237,11 @@ class RequestStory:
         began_us, ended_us = fault.line.at_us, fault.ended_us
         near = [each for each in self._requests if began_us - _NEARBY_US <= each.sent_us <= ended_us + _NEARBY_US]
         near = [each for each in near if not _BEGIN.fullmatch(each.shape)]
-        own = [each for each in near if each.source in fault.line.nodes]
+        victims = fault.line.nodes
+        if struck is None and (stalled := _find_stalled(near, fault)):  # to its sender, the fault was like a pause
+            struck, victims, began_us, ended_us = stalled, (stalled.source,), stalled.sent_us, stalled.ended_us
+            yield stalled
+        own = [each for each in near if each.source in victims]
         if not own:  # a database's callers show what it has lost
             writes = [each for each in near if each.target in fault.line.nodes and _is_write(each)]
             yield from [each for each in writes if each.sent_us <= began_us][-_WRITES_MAX:]
@@ -222,7 +252,8 @@ class RequestStory:
             yield from work
             return
         finish = [each for each in own[len(earlier) :] if _is_write(each) or _END.fullmatch(each.shape)][:1]
-        during = [each for each in near if began_us < each.sent_us <= ended_us and each.source not in fault.line.nodes]
+        others = (each for each in near if each.source not in victims)
+        during = [each for each in others if began_us < each.ended_us and each.sent_us <= ended_us + _ROUND_TRIPS_US]
         writes = list(filter(_is_write, work + finish))
         yield from work[:1] + finish
         for write in writes[:1]:  # the first often takes a lock, which nobody else should get meanwhile
