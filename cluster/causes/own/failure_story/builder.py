@@ -63,9 +63,7 @@ def build_failure_story(
     proof = sorted(story.lines, key=attrgetter("at_us"))
     is_application_check = check in records.opened.checks
     evidence = records.violations[check].evidence if is_application_check else ""
-    requests = RequestStory(
-        records.requests.values(), evidence, {each.node: each.name for each in context.view.servers}
-    )
+    requests = RequestStory(records, evidence, {each.node: each.name for each in context.view.servers})
     # The requests with the check's ID narrow its proof from the whole run to their nodes and times.
     named = requests.describe_named()
     clues = [*named, *(replace(line, is_final=True) for line in proof)] if named else proof

@@ -41,6 +41,7 @@ class StoryRecords:
         self.context = deque[events.Event](maxlen=_RECORDS_MAX)
         self.crashes = deque[traffic.CrashObserved](maxlen=_RECORDS_MAX)
         self.requests: dict[int, traffic.RequestRecord] = {}
+        self.lacks_requests = False  # because of a rate or size limit
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
         self.state_violations: dict[str, StateViolated] = {}
         self.result = traffic.RunChecked(0)
@@ -62,7 +63,7 @@ class StoryRecords:
                 self._has_crash_events = True
                 self.crashes.append(item)
             case traffic.RequestsLogged():
-                self._add_requests(item.records)
+                self._add_requests(item)
             case traffic.StderrLogged():
                 self._add_stderr(item.lines)
             case _:
@@ -87,8 +88,9 @@ class StoryRecords:
             case _ if isinstance(item, _CONTEXT_EVENTS):
                 self.context.append(item)
 
-    def _add_requests(self, records: Iterable[traffic.RequestRecord]) -> None:
-        self.requests.update((record.id, record) for record in records)
+    def _add_requests(self, event: traffic.RequestsLogged) -> None:
+        self.requests.update((record.id, record) for record in event.records)
+        self.lacks_requests |= bool(event.skipped) or len(self.requests) > _RECORDS_MAX
         if len(self.requests) > _RECORDS_MAX:
             self.requests = dict(list(self.requests.items())[_RECORDS_MAX // 2 :])
 

@@ -17,13 +17,14 @@ from __future__ import annotations
 import re
 import sys
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import StoryLine
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.suspects import Fault
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.traffic import RequestRecord
@@ -142,8 +143,9 @@ def _find_stalled(requests: Sequence[RequestRecord], fault: Fault) -> RequestRec
 class RequestStory:
     """The requests of a run, for the failure with this `evidence`. `names` has the name of each node."""
 
-    def __init__(self, requests: Iterable[RequestRecord], evidence: str, names: Mapping[str, str]) -> None:
-        self._requests = sorted(requests, key=lambda each: each.id)
+    def __init__(self, records: StoryRecords, evidence: str, names: Mapping[str, str]) -> None:
+        self._is_complete = not records.lacks_requests  # otherwise the absence of a request proves nothing
+        self._requests = sorted(records.requests.values(), key=lambda each: each.id)
         self._names = names
         self._id, named = find_id(evidence, self._requests)
         self._all_named = named
@@ -182,7 +184,8 @@ class RequestStory:
         if self._named:
             count = sum(_contains(each, self._id) for each in shown)
             share = "all" if count >= len(self._all_named) else f"{count} of the {len(self._all_named)}"
-            remark = f"These include {share} recorded requests with {self._id}.{self._describe_missing()}"
+            remark = f"These include {share} recorded requests with {self._id}."
+            remark += self._describe_missing() if self._is_complete else " Some requests were not recorded."
         began = {fault.line.at_us: fault.line.fault for fault in faults}  # a pause begins at the time of its request
         lines = (self._describe(each, shown, each.sent_us) for each in shown)
         return [replace(line, fault=began.get(line.at_us, 0)) for line in lines], remark
@@ -292,7 +295,7 @@ class RequestStory:
 
     def _describe_ending(self, request: RequestRecord, shown: Sequence[RequestRecord]) -> str:
         """Say how the transaction of a write has ended, unless a line shows that."""
-        if not _is_write(request) or request.is_error:
+        if not (self._is_complete and _is_write(request)) or request.is_error:
             return ""
         marks = [
             each
