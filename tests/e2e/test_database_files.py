@@ -224,6 +224,7 @@ def test_every_example_server_file_runs_in_ci():
         "redis-cluster.toml": test_redis_cluster_loses_the_writes_of_an_isolated_primary,
         "redis.toml": test_real_server_files.test_redis_loses_the_old_primarys_writes_after_a_failover,
         "serf.toml": test_gossip_server_files.test_serf_loses_udp_only_while_it_is_isolated,
+        "shop.toml": test_guides.test_guide_runs_from_top_to_bottom,
         "socket-raft.toml": test_guides.test_guide_runs_from_top_to_bottom,
     }
     drilled = {run.values[0] for run in list_runs(CI_SEED) if pytest.mark.exhaustive in run.marks}

@@ -25,5 +25,5 @@ def test_missing_request_is_named_only_if_none_was_skipped(skipped, ending, conc
     )
     story = RequestStory(StoryRecords([RequestsLogged(9, records, skipped)]), "order 102 is lost", {"n1": "api"})
     [line], remark = story.describe_all([])
-    assert line.text == f"api to n2: INSERT INTO orders VALUES (102) → OK{ending}"
+    assert line.text == f"api to n2: {REQUESTS[-1][0]} → OK{ending}"
     assert remark == f"These include all recorded requests with 102. {conclusion}"
