@@ -43,7 +43,7 @@ _NO_PDB: Final = "pdb cannot stop in your Python code at this step, so this is g
 _FRAMES_SEARCHED: Final = 60
 _FRAMES_SHOWN: Final = 8
 _FRAME: Final = re.compile(r"(?m)^#(\d+) .*?(?: at (/.*):\d+)?$")
-_STATE_FUNCTION: Final = re.compile(r"(?i)\bfaultline_?state(<| \()")  # from the examples
+_STATE_FUNCTION: Final = re.compile(r"(?i)\bfaultline_?state(_with_log)?(<| \()")  # from the examples
 # One step can hold many state lines. The first of these words in a violated check's name gives the field at fault.
 _FIELD_BY_WORD: Final = {"commit": "commit", "vote": "voted_for", "term": "term", "election": "role"}
 _STEPPING: Final = re.compile(r"(n|next|s|step|fin|finish|u|until|advance)( |$)")

@@ -39,8 +39,9 @@ fn main() {
     for vote in [None, Some("a"), Some("b")] {
         let report = move || faultline_state::faultline_state("a", &Role::Leader { next: vec![0.5] }, 3u64, vote);
         thread::spawn(report);
-        faultline_state::faultline_state_with_log("a", "Leader", 3, vote, Some((&[3], 1)));
+        report();
         thread::sleep(Duration::from_millis(300));
+        faultline_state::faultline_state_with_log("a", "Leader", 3, vote, Some((&[3], 1)));
     }
     thread::sleep(Duration::from_secs(99));
 }
