@@ -18,7 +18,20 @@ _COLUMNS_MIN = 40  # a narrower terminal has no room for a column of labels
 _STORY_COLORS = {"label": "1;31", "headline": "1", "time": "2", "fault": "33", "wrong": "31", "rerun": "36"}
 _LABEL_COLORS = {"PASS": "1;32", "violation": "31", "MISSED": "31", "warning": "33", "unchecked": "33", "verdict": "1"}
 # A line break would spoil a copy of these paths and commands.
-_COPIED_LABELS = ("repro", "page", "recording", "logs", "debug", "explain", "recheck", "repeat", "simulate", "")
+_COPIED_LABELS = (
+    "repro",
+    "page",
+    "recording",
+    "logs",
+    "debug",
+    "explain",
+    "recheck",
+    "repeat",
+    "simulate",
+    "skip",
+    "known",
+    "",
+)
 
 
 class ReportStyle:

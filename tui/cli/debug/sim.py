@@ -91,10 +91,11 @@ _PROGRAM_OPTIONS = {
     **dict.fromkeys(("max_txn_length", "max_writes_per_key", "leader", "ordered", "strict", "param"), ""),
     "init_timeout": "Virtual time for a server to become ready.  [default: as in FILE.toml, or 30s]",
 }
+_SEARCH_OPTIONS = ("explore", "known", "effort", "no_shrink", "details", "pdb", "runtime", "watches", "invariants")
 _BUILT_IN_OPTIONS = ("steps", "bugs", "gossip_checks", "tuning", "keep_going")
 _OPTION_GROUPS = {
     "Common options": "--nodes --seeds --explore --faults --script --calm --jobs --runtime --details --json",
-    "Failures": "--repro --out --page --stop --effort --no-shrink --pdb",
+    "Failures": "--repro --known --out --page --stop --effort --no-shrink --pdb",
     "Real servers": "--param --init-timeout --log-dir",
     "Built-in cluster": "--break --steps --gossip --set --keep-going",
     "Workload of a PROGRAM": "--workload --for --rate --clients --topology --key-count --max-txn-length "
@@ -224,7 +225,7 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
 @click.option(
     "--no-shrink",
     is_flag=True,
-    help="With PROGRAM or servers: Save each failure as it was found, and do not search for its causes.",
+    help="With PROGRAM or servers: Save each failure without shrinking it or searching for its causes.",
 )
 @watch_option
 @invariant_option
@@ -240,6 +241,14 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     type=click.Path(dir_okay=False),
     default="",
     help="Replay a saved failure. If it no longer reproduces, search the --seeds range for the same violation.",
+)
+@click.option(
+    "--known",
+    type=click.Path(exists=True),
+    multiple=True,
+    metavar="REPRO",
+    help="With PROGRAM or servers: Only count the failure of this repro file, or of each one in this directory, and "
+    "report all others. Repeatable.",
 )
 @click.option(
     "--runtime",
@@ -298,7 +307,7 @@ def command(
     reject_options(ctx, SERVER_OPTIONS, "applies only to a server file, as in `faultline sim etcd`")
     reject_options(
         ctx,
-        (*_PROGRAM_OPTIONS, "explore", "effort", "no_shrink", "details", "pdb", "runtime", "watches", "invariants"),
+        (*_PROGRAM_OPTIONS, *_SEARCH_OPTIONS),
         "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:

@@ -20,6 +20,7 @@ from cluster.external.lab.options import parse_clients, parse_nodes
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
+from cluster.external.sim.repros.known import load_known_failures
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
 from cluster.external.sim.run.state_options import parse_state_options
 from cluster.external.sim.search.recheck import recheck
@@ -198,17 +199,18 @@ def _sweep(
     wall_max_s = (options["explore"] or math.inf) / SECOND
     totals = ProgramTotals()
     is_brief = not (options["as_json"] or options["details"])
-    previewed: set[tuple[str, str]] = set()
+    previewed: set[str] = set()
     names = program.launcher.kind.names
+    known = load_known_failures(options["known"], program)
 
     def follow(running: ProgramTotals) -> None:
         nonlocal totals
         totals = running
-        found = [group for kind, group in totals.groups.items() if group.repro and kind not in previewed]
-        previewed.update(group.kind for group in found)
+        found = [group for group in totals.groups.values() if group.repro and group.repro not in previewed]
+        previewed.update(group.repro for group in found)
         is_report_next = options["no_shrink"] and 1 in (len(seeds), _choose_stop(ctx, program))
         if found and is_brief and not is_report_next:
-            progress.preview(format_preview(found))
+            progress.preview(format_preview(found, totals))
 
     def describe_progress() -> str:
         elapsed_s = time.monotonic() - began_s
@@ -220,7 +222,8 @@ def _sweep(
             parts = [f"{elapsed_s:.0f}/{wall_max_s:.0f} s", describe_coverage(plan, totals, elapsed_s)]
         # This precedes the parts that a narrow terminal cuts off.
         busy = totals.busy_node and f"slowed by a busy loop in {names.get(totals.busy_node, totals.busy_node)}"
-        return ", ".join(filter(None, (count, f"{totals.failing_seeds} failing", busy, *parts)))
+        skipped = f"{totals.known_seeds} known" if totals.known_seeds else ""
+        return ", ".join(filter(None, (count, f"{totals.failing_seeds} failing", skipped, busy, *parts)))
 
     progress = Progress(len(seeds))
     with progress.refresh(describe_progress):
@@ -236,6 +239,7 @@ def _sweep(
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
             script=script,
+            known=known,
             progress=follow,
             notify=progress.notify,
             notify_failure=(lambda _: None) if is_brief else progress.notify,
@@ -280,6 +284,7 @@ def _load_repro(ctx: click.Context) -> ProgramRepro:
             "details",
             "no_shrink",
             "explore",
+            "known",
         ),
     ):
         print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import shlex
 import sys
+from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
@@ -56,7 +58,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
     rows = _replay_rows(replay, is_checked=is_sweep or bool(totals.violations)) if replay else []
     if is_sweep and totals.seed_count:
         rows += _summary_rows(totals, has_messages=kind.has_messages, is_adaptive=report.plan.is_adaptive)
-        rows += coverage_rows(report)
+        rows += coverage_rows(report) + _known_rows(report)
     if (kind.servers or totals.seed_count == 1) and not report.coverage:  # overlapping faults must cause outages
         rows += [("outage", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
     if totals.state_checks:
@@ -67,7 +69,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
         rows.append(("", f"to shrink a warning: {report.strict_command}"))
     failures = report.failures
     for failure in failures:
-        rows += _failure_rows(failure, is_sweep, has_messages=kind.has_messages)
+        rows += _failure_rows(failure, totals, is_sweep, has_messages=kind.has_messages)
     if totals.divergence:
         rows += _divergence_rows(totals.divergence)
     rows = [(label, report.name_servers(text)) for label, text in rows]
@@ -91,7 +93,7 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     is_sweep = replay is None or replay.is_swept
     lines = []
     for run, story in zip(runs, stories, strict=True):
-        lines += [*style.format_story(story), *style.format_rows(_run_rows(run)), *([""] if runs[1:] else [])]
+        lines += [*style.format_story(story), *style.format_rows(_run_rows(run, totals)), *([""] if runs[1:] else [])]
     rows = _pass_rows(report) if has_passed else []
     if has_only_failed_line:
         rows.append(("UNKNOWN", "A line of the script never succeeded. No check failed."))
@@ -100,9 +102,9 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     steps = _next_step_rows(report, runs[0][0].repro if runs else "", argv, log_dir)
     rows += [(label, text) for label, text in steps if label != "logs" or log_dir]
     remarks = _replay_rows(replay, is_checked=True) if replay else []
-    remarks += coverage_rows(report) if is_sweep else []
+    remarks += coverage_rows(report) + _known_rows(report) if is_sweep else []
     for failure in totals.unknowns:
-        remarks += _failure_rows(failure, is_sweep, has_messages=not report.plan.options.servers)
+        remarks += _failure_rows(failure, totals, is_sweep, has_messages=not report.plan.options.servers)
     remarks += unchecked_rows(report, is_brief=True)
     remarks += script_rows(each for each in report.script if has_passed or each.outcomes != [CommandOutcome.DONE])
     # The notes say what a pass has not tested.
@@ -113,13 +115,13 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     return TerminalText("\n".join([*lines, *style.format_rows([*rows, _verdict_row(report)])]))
 
 
-def format_preview(found: Sequence[FailureGroup]) -> TerminalText:
+def format_preview(found: Sequence[FailureGroup], totals: ProgramTotals) -> TerminalText:
     """Describe the new failures of one seed for standard error, while the sweep continues."""
     style = ReportStyle(sys.stderr)
     failure = group_by_seed(found)[0][0]
     story = build_group_story(failure)
     rows = [] if story else [("found", _name_servers(failure, failure.finding.evidence))]
-    rows += _note_rows(failure)
+    rows += _note_rows(failure) + _need_rows(failure, totals)
     rows.append(("saved", f"{failure.repro} (seed {failure.first.setup.seed}, not yet shrunk)"))
     return TerminalText("\n".join([*(style.format_story(story) if story else ()), *style.format_rows(rows)]))
 
@@ -127,6 +129,26 @@ def format_preview(found: Sequence[FailureGroup]) -> TerminalText:
 def _note_rows(failure: FailureGroup) -> list[Row]:
     rows = [("hint", failure.smallest.hint), *(("note", note) for note in failure.notes)]
     return [(label, _name_servers(failure, text)) for label, text in rows if text]
+
+
+def _need_rows(failure: FailureGroup, totals: ProgramTotals, label: str = "needs") -> list[Row]:
+    if not failure.is_classified:
+        return []
+    signature = failure.signature
+    needs = signature.describe_needs() if failure.smallest.injected else "no fault"
+    similar = (
+        path for each, path in totals.known.items() if each.kind == failure.kind and each.needs != signature.needs
+    )
+    return [(label, ", unlike the known ".join([needs, *islice(similar, 1)]))]
+
+
+def _known_rows(report: ProgramReport) -> list[Row]:
+    needs = {path: signature.describe_needs() for signature, path in report.totals.known.items()}
+    lines = []
+    for path, count in report.count_known().items():
+        seen = f"in {format_count(count, 'seed')}" if count else "not seen"
+        lines.append(f"{path}: {seen}; needs {needs[path]}")
+    return list_rows("known", lines)
 
 
 def _name_servers(failure: FailureGroup, text: str) -> str:
@@ -152,6 +174,8 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
     totals = report.totals
     caveat = _qualify_pass(report)
     headline = f"No check failed on {_describe_system(report)}"
+    if totals.known_seeds:
+        headline = f"Only known failures occurred on {_describe_system(report)}"
     if report.replay:
         headline = f"The failure was {_describe_recheck(report.replay, totals)}"
     rows = [("PASS", f"{headline}{caveat and f', but {caveat}'}.")]
@@ -172,13 +196,14 @@ def _describe_work(outcome: ProgramOutcome) -> str:
     return format_count(len(outcome.started), "operation")
 
 
-def _run_rows(run: Sequence[FailureGroup]) -> list[Row]:
+def _run_rows(run: Sequence[FailureGroup], totals: ProgramTotals) -> list[Row]:
     failure, *others = run
     outcome = failure.smallest
     size = f"{_describe_work(outcome)}, {format_count(len(outcome.injected), 'fault')}"
     count = f"; found in {failure.count:,} seeds" if failure.count > 1 else ""
     rows = [
         *_note_rows(failure),
+        *_need_rows(failure, totals),
         ("shrunk" if failure.is_minimized else "run", f"seed {outcome.setup.seed}: {size}{count} (see --details)"),
         *_unfinished_rows(failure),
         ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),
@@ -214,6 +239,8 @@ def _next_step_rows(report: ProgramReport, repro: str, argv: Sequence[str], log_
             rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(path)} --do pdb {program}"))
         elif report.program.runtime == "native":  # with the program, the timeline offers gdb and branches
             rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(repro)} {program}"))
+    if repro and report.plan.exploration and report.totals.violations and not report.replay:
+        rows.append(("skip", f"to search past it, add --known {quote_path(repro)}"))
     return rows
 
 
@@ -227,7 +254,9 @@ def _replay_rows(replay: Replay, *, is_checked: bool) -> list[Row]:
 
 
 def _summary_rows(totals: ProgramTotals, *, has_messages: bool, is_adaptive: bool) -> Iterator[Row]:
-    verdicts = ", ".join(f"{seeds.count:,} {verdict}" for verdict, seeds in sorted(totals.verdicts.items()))
+    counts = Counter({verdict.value: seeds.count for verdict, seeds in sorted(totals.verdicts.items())})
+    counts.update({Verdict.VIOLATION.value: -totals.known_seeds, "known": totals.known_seeds})
+    verdicts = ", ".join(f"{count:,} {name}" for name, count in counts.items() if count)
     times = f"{round(totals.virtual_us / SECOND, 3):,.0f} simulated s in {totals.wall_s:.1f} s"
     yield "seeds", f"{totals.seed_count:,} ({verdicts}); {times}"
     if is_adaptive:
@@ -251,7 +280,7 @@ def _state_check_rows(checks: Sequence[str]) -> list[Row]:
     return list_rows("checks", wrap_items([display_check(check) for check in checks], _CHECKS_WIDTH))
 
 
-def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) -> list[Row]:
+def _failure_rows(failure: FailureGroup, totals: ProgramTotals, is_sweep: bool, *, has_messages: bool) -> list[Row]:
     outcome, finding = failure.smallest, failure.finding
     setup = outcome.setup
     witness_label = "  witness"
@@ -262,6 +291,7 @@ def _failure_rows(failure: FailureGroup, is_sweep: bool, *, has_messages: bool) 
         rows = [("violation", f"{display_check(finding.check)}: {finding.evidence}")]
     if outcome.hint:
         rows.append(("  hint", outcome.hint))
+    rows += _need_rows(failure, totals, "  needs")
     if is_sweep:
         seeds = ", ".join(map(str, failure.seeds[:_SEEDS_SHOWN_MAX]))
         more = ", …" if failure.count > _SEEDS_SHOWN_MAX else ""
@@ -377,6 +407,9 @@ def _verdict_row(report: ProgramReport) -> Row:
     if code == GOOD and report.replay:
         reason = f"the failure was {_describe_recheck(report.replay, report.totals)}"
     if code == GOOD:
-        reason = "; ".join(filter(None, (reason, _qualify_pass(report))))
+        known = (
+            report.totals.known_seeds and f"only known failures, in {format_count(report.totals.known_seeds, 'seed')}"
+        )
+        reason = "; ".join(filter(None, (reason, known or "", _qualify_pass(report))))
     label = "VACUOUS" if code == UNKNOWN and report.verdict.kind is Verdict.VACUOUS else ""
     return verdict_row(code, reason, len(report.warnings), label)

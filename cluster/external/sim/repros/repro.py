@@ -36,6 +36,7 @@ from cluster.external.sim.repros.dependencies import (
 from cluster.external.sim.repros.state_trimming import trim_states
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome
+from cluster.external.sim.run.signature import Signature
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.servers.files import SERVER_SEEDS, outline_servers
 from cluster.external.sim.servers.variants import apply_params
@@ -83,6 +84,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         imports: The result of `hash_imports`, or None in an older format.
         dependencies: For servers, this replaces `imports`.
+        signatures: Those of the failure, and of the other checks that it fails. Older formats have none.
         plan, seeds: The options, and the first and last seed, of the sweep that found the failure.
         recording: The frames of the run's recording, compressed.
     """
@@ -92,6 +94,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
     imports: dict[str, str] | None = None
     dependencies: Dependencies | None = None
     finding: Finding
+    signatures: tuple[Signature, ...] = ()
     diagnosis: Diagnosis | None = None
     trace_hash: str
     plan: SweepPlan

@@ -65,6 +65,10 @@ class ProgramReport(Report, kw_only=True):
     def failures(self) -> list[FailureGroup]:
         return self.totals.violations + self.totals.unknowns
 
+    def count_known(self) -> dict[str, int]:
+        """Return in how many seeds each known failure was seen, by the path of its repro."""
+        return {path: self.totals.known_counts[path] for path in self.totals.known.values()}
+
     def name_servers(self, text: str) -> str:
         return substitute_names(kind_of(self.plan.options.servers).names, text)
 
@@ -98,6 +102,7 @@ class ProgramReport(Report, kw_only=True):
             "wall_s": round(totals.wall_s, 3),
             "violating_seeds": totals.violating_seeds,
             "violations": [_describe_group(group) for group in totals.violations],
+            **({"known": self.count_known()} if totals.known else {}),
             "unknowns": [_describe_group(group) for group in totals.unknowns],
             "divergence": msgspec.to_builtins(totals.divergence),
             **super().document(),
@@ -249,6 +254,7 @@ def _describe_group(group: FailureGroup) -> dict[str, object]:
             **({"began_us": outcome.began_us} if setup.options.servers else {}),
             **({"workload": setup.options.workload, "params": setup.params} if setup.is_explored else {}),
         },
+        **({"needs": list(group.signature.needs)} if group.is_classified else {}),
         "count": group.count,
         "seeds": group.seeds,
         "minimized": group.is_minimized,

@@ -69,6 +69,11 @@ def scale_budget(outcome: ProgramOutcome) -> int:
     return min(_SCALE_MAX, 1 + _RUNS_WANTED * outcome.cost // COST_MAX) if outcome.findings else 1
 
 
+def limit_turns(failing: ProgramOutcome) -> int:
+    """Return how many turns an edited run may take, so that one run cannot use up a budget."""
+    return 2 * failing.turns + _EXTRA_TURNS_MAX
+
+
 def shrink(
     launcher: Launcher,
     failing: ProgramOutcome,
@@ -142,7 +147,7 @@ class Shrinker:
         checks = file.checks if file else ()
         needs_work = any(check.name == kind[0] and not check.runs_first for check in checks)
         self._duration_min_us = failing.ended_us if needs_work else 0
-        self._turns_max = 2 * failing.turns + _EXTRA_TURNS_MAX  # so that one run cannot use up the budget
+        self._turns_max = limit_turns(failing)
         self._earlier_runs = len(runner.known)
         self._runs_max = effort * RUNS_MAX
         earlier = [outcome for _, outcome in runner.known if outcome and outcome.setup.seed in seeds]

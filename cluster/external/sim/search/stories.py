@@ -23,10 +23,17 @@ def build_group_story(group: FailureGroup) -> FailureStory | None:
 
 
 def group_by_seed(groups: Iterable[FailureGroup]) -> list[list[FailureGroup]]:
-    """Return the failures of each seed, which are shrunk together, starting with the one whose story is clearest."""
-    runs: dict[tuple[int, bool], list[FailureGroup]] = {}
+    """Return the failures of each seed, which are shrunk together, starting with the one whose story is clearest.
+
+    The seed whose failures need least is first.
+    """
+    runs: dict[tuple[int, bool, tuple[str, ...]], list[FailureGroup]] = {}
     for group in groups:
         setup = group.smallest.setup
         # An explored seed often meets several bugs, and a crash is rarely the same one as a wrong response.
-        runs.setdefault((setup.seed, setup.is_explored and group.finding.check == NO_CRASHES), []).append(group)
-    return [sorted(run, key=lambda group: (not group.causes, rank_check(group.finding.check))) for run in runs.values()]
+        is_crash = setup.is_explored and group.finding.check == NO_CRASHES
+        runs.setdefault((setup.seed, is_crash, group.signature.needs if group.is_classified else ()), []).append(group)
+    return [
+        sorted(runs[key], key=lambda group: (not group.causes, rank_check(group.finding.check)))
+        for key in sorted(runs, key=lambda key: len(key[2]))
+    ]

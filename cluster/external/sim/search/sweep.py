@@ -4,7 +4,8 @@ Invariants:
 - The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
   processes. After Ctrl-C, a failure is saved without that check.
 - A vacuous seed never counts as a pass.
-- Each kind of failure has one repro file. It is named after the first seed that failed, and is only ever replaced.
+- Each group of failures has one repro file, named after its first seed. It is removed only if shrinking shows that an
+  earlier group has the same bug.
 """
 
 from __future__ import annotations
@@ -12,10 +13,11 @@ from __future__ import annotations
 import gc
 import math
 import os
-from collections.abc import Callable, Container, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -31,6 +33,7 @@ from cluster.external.sim.repros.dependencies import list_params
 from cluster.external.sim.repros.repro import Program, ServerProgram, identify_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Extension, ProgramOutcome, RunStopped, TurnWatcher
+from cluster.external.sim.run.signature import Signature
 from cluster.external.sim.run.state_options import StateOptions
 from cluster.external.sim.runtimes.children import stop_fork_servers
 from cluster.external.sim.runtimes.choice import choose_runtime
@@ -38,6 +41,7 @@ from cluster.external.sim.runtimes.native.launch import ServerRuntime
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import wait_for_recovery
+from cluster.external.sim.search.needs import Classified, classify_failures
 from cluster.external.sim.search.sweep_repros import SweepRepros
 from cluster.external.sim.search.totals import VACUOUS_KINDS, FailureGroup, ProgramTotals, was_stopped
 from cluster.external.sim.search.watch_typos import WatchTypos
@@ -49,6 +53,15 @@ from cluster.telemetry.script.results import LineResult
 
 _NO_STATE_OPTIONS = StateOptions()
 _SURGE_MESSAGES_PER_NODE_S = 500
+
+
+class _SeedResult(NamedTuple):
+    outcome: ProgramOutcome
+    classes: dict[tuple[str, str], Classified]
+
+    @property
+    def trace_hash(self) -> str:
+        return self.outcome.trace_hash
 
 
 @contextmanager
@@ -95,6 +108,7 @@ def sweep_program(
     jobs: int = 1,
     file_suffix: str = "",
     script: Sequence[ScriptLine] = (),
+    known: Mapping[Signature, str] = {},
     progress: Callable[[ProgramTotals], None] = lambda _: None,
     notify: Callable[[str], None] = lambda _: None,
     notify_failure: Callable[[str], None] = lambda _: None,
@@ -103,13 +117,14 @@ def sweep_program(
 
     `stop_after` and `script`, interrupts and errors are as in `cluster.sweep.seeds.sweep`. `progress` is called at the
     start and after each seed, always with the same object. `effort` multiplies the budgets for each failure,
-    and 0 saves the failures as they were found. Shrinking uses up to `jobs` processes.
+    and 0 saves the failures as they were found. Shrinking uses up to `jobs` processes. The failures in `known` are only
+    counted. With any of those, and in an exploration, the failures of one kind are told apart by their signatures.
     `notify` receives early advice. With `out`, `notify_failure` receives a sentence as soon as a new kind of failure is
     found, and another once it is saved.
     """
     program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
-    totals.wall_max_s = wall_max_s
+    totals.wall_max_s, totals.known = wall_max_s, known
     repros = (
         None
         if out is None
@@ -118,11 +133,12 @@ def sweep_program(
     latest: ProgramOutcome
     is_verified = False
 
-    def add(outcome: ProgramOutcome) -> None:
+    def add(result: _SeedResult) -> None:
         nonlocal latest
+        outcome = result.outcome
         _reject_unusable_code(outcome, totals, is_first=not is_verified)
         latest = outcome
-        totals.add(outcome)
+        totals.add(outcome, result.classes)
         _announce_incomplete_invariants(totals, seeds, notify)
         _announce_missing_service(outcome, seeds, notify)
 
@@ -130,7 +146,7 @@ def sweep_program(
         nonlocal is_verified
         seed = latest.setup.seed
         # Whether a vacuous seed is a failure depends on the other seeds.
-        found = [group for kind, group in totals.groups.items() if group.first is latest and kind not in VACUOUS_KINDS]
+        found = [each for each in totals.groups.values() if each.seeds == [seed] and each.kind not in VACUOUS_KINDS]
         if found and repros is not None:
             repros.save_early(found)
             is_verified |= not was_stopped(latest)
@@ -142,7 +158,7 @@ def sweep_program(
         progress(totals)
 
     watch = totals.follow_turn if engine is serial_engine else None
-    run_seed = partial(_run_seed, program.launcher, plan, watch, seeds[0])
+    run_seed = partial(_run_and_classify, program.launcher, plan, known, watch, seeds[0])
     chunks = split_into_chunks(run_seed, seeds[0], seeds[-1], 1)
     try:
         progress(totals)
@@ -214,6 +230,18 @@ def _settle_vacuous_seeds(launcher: Launcher, totals: ProgramTotals) -> FailureG
         return None
     totals.groups[group.kind] = group
     return group
+
+
+def _run_and_classify(
+    launcher: Launcher,
+    plan: SweepPlan,
+    known: Mapping[Signature, str],
+    watch: TurnWatcher | None,
+    first_seed: int,
+    seed: int,
+) -> _SeedResult:
+    outcome = _run_seed(launcher, plan, watch, first_seed, seed)
+    return _SeedResult(outcome, classify_failures(launcher, outcome, known) if plan.exploration or known else {})
 
 
 def _run_seed(

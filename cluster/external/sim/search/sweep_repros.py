@@ -8,13 +8,17 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
+from cluster.external.lab.checkers import NO_CRASHES
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import Program, ProgramRepro
 from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.run.signature import Signature, sign
 from cluster.external.sim.search.candidates import CandidateRunner
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import diagnose, skip_experiments
@@ -57,17 +61,16 @@ class SweepRepros:
         self._jobs = jobs
 
     def save_early(self, groups: Sequence[FailureGroup]) -> None:
-        """Report and save new groups, which must have the same run."""
-        outcome = groups[0].first
-        seed = outcome.setup.seed
+        """Report and save the new groups of one seed."""
+        seed = groups[0].first.setup.seed
         names = kind_of(self._plan.options.servers).names
         for group in groups:
             check = group.kind[0]
             result = "" if check == UNKNOWN else f" failed: {display_check(check)}"
             self._notify(f"seed {seed}{result}: {substitute_names(names, group.finding.evidence)}")
         self._totals.begin(f"repeating seed {seed}")
-        if recorded := self._record(outcome):
-            for group in groups:
+        for group in groups:
+            if not self._totals.divergence and (recorded := self._record(group.first)):
                 self._save(group, recorded, skip_experiments(group.finding))
                 remark = " (not yet shrunk)" if self._can_shrink(group) else ""
                 self._notify(f"saved {group.repro}{remark}" if group.repro else f"cannot save {group.write_error}")
@@ -89,6 +92,10 @@ class SweepRepros:
             totals.interrupted = True
         for group in waiting:
             group.smallest = group.first  # its file is ready
+        if not totals.interrupted and not totals.divergence:
+            for group in totals.merge_duplicates():
+                with suppress(OSError):  # it is then only a second repro of the same bug
+                    Path(group.repro).unlink()
         for group in totals.groups.values():
             if totals.interrupted and not totals.divergence and not group.is_repro_current:
                 self._save_interrupted(group)
@@ -135,7 +142,7 @@ class SweepRepros:
 
         if group.finding.code != VACUOUS:  # any run becomes vacuous when its operations are removed
             totals.begin(f"shrinking seed {seed}")
-            search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, group.seeds)
+            search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, self._list_seeds(group))
             group.smallest = search.best
             group.is_budget_spent = search.is_budget_spent()
             group.is_minimized, group.is_partly_shrunk = True, False
@@ -147,6 +154,12 @@ class SweepRepros:
             effort = self._effort * scale_budget(group.smallest)
             diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
             self._save(group, recorded, diagnosis)
+
+    def _list_seeds(self, group: FailureGroup) -> set[int]:
+        """Return the group's seeds, except those whose shrunk runs could show a bug with other needs instead."""
+        needs = set(group.signature.needs)
+        others = (each for each in self._totals.groups.values() if not needs.issuperset(each.signature.needs))
+        return set(group.seeds).difference(*(each.seeds for each in others if each.is_classified))
 
     def _record(self, outcome: ProgramOutcome) -> list[Event | HistoryLine]:
         """Return the events of a run. If it does not repeat exactly, set the sweep's divergence and return none."""
@@ -163,6 +176,7 @@ class SweepRepros:
         repro = ProgramRepro(
             program=self._program.identity,
             finding=group.finding,
+            signatures=_list_signatures(group),
             diagnosis=diagnosis,
             trace_hash=group.smallest.trace_hash,
             plan=self._plan,
@@ -190,3 +204,16 @@ class SweepRepros:
         while any(str(path) == other.repro for other in self._totals.groups.values()):
             path = path.with_stem(f"{path.stem}-2")  # two kinds can differ only in the characters that a name omits
         return path
+
+
+def _list_signatures(group: FailureGroup) -> tuple[Signature, ...]:
+    """Include the other checks that the failure's runs violate, so that one repro marks the whole bug as known."""
+    own = group.signature
+    runs = (group.smallest, group.first) if group.is_classified else (group.smallest,)
+    others = (
+        replace(sign(run, finding.kind), needs=own.needs)
+        for run in runs
+        for finding in run.findings
+        if NO_CRASHES not in (finding.check, own.kind[0])  # a crash is rarely the same bug as a wrong response
+    )
+    return tuple(dict.fromkeys((own, *others)))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
@@ -14,8 +14,10 @@ from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome, format_hang
 from cluster.external.sim.run.reach import Situation
+from cluster.external.sim.run.signature import Signature, sign
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.search.determinism import Divergence
+from cluster.external.sim.search.needs import Classified
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sweep.seeds import FAILURES_MAX
 from cluster.sweep.totals import BaseTotals
@@ -27,6 +29,8 @@ from cluster.telemetry.traffic import ClientOutage
 from cluster.telemetry.verdict import Verdict
 
 _GROUPS_MAX = 20
+# Beyond so many groups of one kind, a failure that only needs more than one of them is probably the same bug.
+_GROUPS_PER_KIND = 3
 _WARNINGS_MAX = 50
 _OUTAGES_TESTED_MAX = 3
 _SEEDS_WITHOUT_ELECTION_MAX = 3  # at the start of a sweep; a race at startup could explain one or two
@@ -35,10 +39,11 @@ VACUOUS_KINDS = ((UNKNOWN, UNRECOVERED), (UNKNOWN, VACUOUS))  # the more specifi
 
 
 class FailureGroup(msgspec.Struct):
-    """The seeds with one kind of finding.
+    """The seeds with one kind of finding and, if the sweep classifies its failures, with one signature.
 
     Attributes:
         first, smallest: The first run that had the finding, and the simplest one.
+        is_classified: Whether those runs have only the kinds of fault that the failure needs.
         repro, saved: The path of the repro file, and the run and the diagnosis that it holds.
         page, cause_commands: The path of the repro's page, and the command that repeats each cause's experiment. The
             CLI adds them.
@@ -49,6 +54,7 @@ class FailureGroup(msgspec.Struct):
     smallest: ProgramOutcome
     seeds: list[int] = []
     count: int = 0
+    is_classified: bool = False
     is_minimized: bool = False
     is_partly_shrunk: bool = False  # until an interrupt
     is_budget_spent: bool = False  # by shrinking
@@ -59,6 +65,10 @@ class FailureGroup(msgspec.Struct):
     write_error: str = ""
     page: str = ""
     cause_commands: list[str] = []
+
+    @property
+    def signature(self) -> Signature:
+        return sign(self.smallest, self.kind)
 
     @property
     def is_repro_current(self) -> bool:
@@ -96,6 +106,9 @@ class ProgramTotals(BaseTotals):
     """The running totals of a sweep. `steps` counts the nodes' turns.
 
     Attributes:
+        groups: The first group of each kind has that kind as its key. The others also have their first seed.
+        known, known_counts: The repro of each known failure, and in how many seeds it was seen.
+        known_seeds: The number of seeds that had only known failures. They are not among `violating_seeds`.
         stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
         hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
         state_checks: The checks of the nodes' reported state that examined anything.
@@ -125,7 +138,10 @@ class ProgramTotals(BaseTotals):
     warnings: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     notes: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     faults: Counter[str] = msgspec.field(default_factory=Counter)  # by the name that `--faults` uses
-    groups: dict[tuple[str, str], FailureGroup] = msgspec.field(default_factory=dict)
+    groups: dict[tuple[str, ...], FailureGroup] = msgspec.field(default_factory=dict)
+    known: Mapping[Signature, str] = msgspec.field(default_factory=dict)
+    known_counts: Counter[str] = msgspec.field(default_factory=Counter)
+    known_seeds: int = 0
     divergence: Divergence | None = None
     stopped_seeds: int = 0
     hang: str = ""
@@ -180,11 +196,14 @@ class ProgramTotals(BaseTotals):
 
     @property
     def violations(self) -> list[FailureGroup]:
-        return [group for (check, _), group in self.groups.items() if check != UNKNOWN]
+        """The groups that fail a check. Those of one kind are together, and the one that needs least is first."""
+        kinds = [group.kind for group in self.groups.values()]
+        groups = (group for group in self.groups.values() if group.kind[0] != UNKNOWN)
+        return sorted(groups, key=lambda group: (kinds.index(group.kind), len(group.signature.needs)))
 
     @property
     def unknowns(self) -> list[FailureGroup]:
-        return [group for (check, _), group in self.groups.items() if check == UNKNOWN]
+        return [group for group in self.groups.values() if group.kind[0] == UNKNOWN]
 
     def quote_vacuous(self, outcome: ProgramOutcome) -> None:
         """Make this run the report's example of the vacuous seeds."""
@@ -201,13 +220,19 @@ class ProgramTotals(BaseTotals):
         if turn.busy_thread or turn.is_polling:  # the user must not have to wait for the end of a slow seed
             self.busy_node = self.busy_node or node
 
-    def add(self, outcome: ProgramOutcome) -> None:
+    def add(self, outcome: ProgramOutcome, classes: Mapping[tuple[str, str], Classified] = {}) -> None:
+        """Count a seed. `classes` is the result of `classify_failures`, if the sweep tells failures apart."""
         seed = outcome.setup.seed
+        known = {kind: each.known_as for kind, each in classes.items() if each.known_as}
+        later = (each.run.find(kind) for kind, each in classes.items() if not outcome.find(kind))  # only in a rerun
+        findings = tuple(each for each in (*outcome.findings, *later) if each and each.kind not in known)
+        self.known_counts.update(set(known.values()))
+        self.known_seeds += bool(known) and not findings
         self.seed_count += 1
         self.steps += outcome.turns
         self.messages += outcome.messages
         self.virtual_us += outcome.virtual_us
-        self.violating_seeds += bool(outcome.findings)
+        self.violating_seeds += bool(findings)
         self.operations += len(outcome.started)
         self.succeeded += outcome.succeeded
         self.answered += outcome.answered
@@ -235,13 +260,12 @@ class ProgramTotals(BaseTotals):
         self._merge_invariants(outcome)
         self._merge_coverage(outcome)
         self.merge_script_results(outcome.script_results)
-        for known, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
+        for seen, remarks in ((self.warnings, outcome.warnings), (self.notes, outcome.notes)):
             for code, text in remarks.items():
-                if code in known or len(known) < _WARNINGS_MAX:
-                    known.setdefault(code, SeedsWith(seed, text)).count += 1
+                if code in seen or len(seen) < _WARNINGS_MAX:
+                    seen.setdefault(code, SeedsWith(seed, text)).count += 1
         if self.strict_seed is None and outcome.fails_if_strict:
             self.strict_seed = seed
-        findings = outcome.findings
         if outcome.verdict is Verdict.UNKNOWN and outcome.undecided is not None:
             findings = (outcome.undecided,)
             self.stopped_seeds += was_stopped(outcome)
@@ -252,7 +276,7 @@ class ProgramTotals(BaseTotals):
         if hang := outcome.find((UNKNOWN, HANG)):
             self.hang = format_hang(seed, hang)
             findings = (*outcome.findings, hang)
-        self._group(outcome, findings)
+        self._group(outcome, findings, classes)
 
     def _merge_coverage(self, outcome: ProgramOutcome) -> None:
         setup = outcome.setup
@@ -273,25 +297,51 @@ class ProgramTotals(BaseTotals):
         for key in self.known_keys:
             self.notes.pop(f"key {key}", None)
 
-    def _group(self, outcome: ProgramOutcome, findings: Sequence[Finding]) -> None:
+    def _group(
+        self, outcome: ProgramOutcome, findings: Sequence[Finding], classes: Mapping[tuple[str, str], Classified]
+    ) -> None:
         has_new_kind = False
         for finding in findings:
             kind = finding.kind
-            if kind not in self.groups:
+            classified = classes.get(kind)
+            run = classified.run if classified else outcome
+            key = self._choose_key(classified) if classified else kind
+            if key not in self.groups:
                 if len(self.groups) >= _GROUPS_MAX:
                     continue
-                self.groups[kind] = FailureGroup(kind, outcome, outcome)
+                self.groups[key] = FailureGroup(kind, run, run, is_classified=bool(classified))
                 has_new_kind = True
             elif has_new_kind:  # keep the order of the findings, because an earlier one often causes the later ones
-                self.groups[kind] = self.groups.pop(kind)
-            group = self.groups[kind]
+                self.groups[key] = self.groups.pop(key)
+            group = self.groups[key]
             group.count += 1
             group.seeds += [outcome.setup.seed] * (group.count <= FAILURES_MAX)
             # The verdict quotes the first vacuous seed.
-            if finding.code != VACUOUS and outcome.setup.is_explored:  # tangled faults are the hardest to shrink
-                group.smallest = min(group.smallest, outcome, key=lambda each: len(each.injected))
-            elif finding.code != VACUOUS and outcome.messages <= group.first.messages:
-                group.smallest = min(group.smallest, outcome, key=lambda each: len(each.started))
+            if finding.code == VACUOUS or (classified and classified.signature != group.signature):
+                continue
+            if outcome.setup.is_explored:  # tangled faults are the hardest to shrink
+                group.smallest = min(group.smallest, run, key=lambda each: len(each.injected))
+            elif run.messages <= group.first.messages:
+                group.smallest = min(group.smallest, run, key=lambda each: len(each.started))
+
+    def _choose_key(self, failure: Classified) -> tuple[str, ...]:
+        signature = failure.signature
+        others = {group.signature: key for key, group in self.groups.items() if group.kind == signature.kind}
+        nearest = max((each for each in others if each.covers(signature)), key=lambda e: len(e.needs), default=None)
+        if nearest is not None and (nearest == signature or len(others) >= _GROUPS_PER_KIND):
+            return others[nearest]
+        return (*signature.kind, str(failure.run.setup.seed)) if others else signature.kind
+
+    def merge_duplicates(self) -> list[FailureGroup]:
+        """Remove and return each group that shrinking has shown to have the signature of an earlier one."""
+        originals: dict[Signature, FailureGroup] = {}
+        removed = []
+        for key, group in sorted(self.groups.items(), key=lambda item: item[1].first.setup.seed):
+            if (original := originals.setdefault(group.signature, group)) is not group:
+                original.count += group.count
+                original.seeds = sorted(original.seeds + group.seeds)[:FAILURES_MAX]
+                removed.append(self.groups.pop(key))
+        return removed
 
 
 def _strikes_leader(setup: ProgramSetup) -> bool:

@@ -2,11 +2,13 @@
 
 With "backend" in place of a bug, it is the UDP server that the bug "forwards once" keeps its slots in.
 Unless it applies them late, it rejects writes until the file `open` exists, so that faults can precede the first one.
+SIGUSR1 starts a compaction, which has a bug of its own.
 """
 
 import json
 import os
 import selectors
+import signal
 import socket
 import sys
 import time
@@ -42,6 +44,10 @@ class Log:
                 self.waiting.append((time.monotonic() + 1, (key, value)))
             else:
                 self.values[key] = value
+
+    def compact(self, *_):
+        for key in [key for key in self.values if "slot/" in key][-1:]:
+            del self.values[key]
 
 
 def ask_backend(key, value=None):
@@ -113,6 +119,7 @@ def run_timers(log):
 
 def serve(log):
     listener = socket.create_server(("127.0.0.1", PORT))
+    signal.signal(signal.SIGUSR1, log.compact)
     selector = selectors.DefaultSelector()
     selector.register(listener, selectors.EVENT_READ)
     for _ in run_timers(log):

@@ -1,0 +1,50 @@
+"""Reads the repros that `sim --known` names."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterable
+from pathlib import Path
+
+from cluster.check.violation import UNKNOWN
+from cluster.core.errors import UsageError
+from cluster.external.sim.repros.repro import Program, ProgramRepro, decode_program_repro
+from cluster.external.sim.run.signature import Signature, list_needs
+from cluster.external.sim.setup import parse_lines
+from cluster.sim.repro import REPRO_BYTES_MAX
+from cluster.telemetry.script.expectation import CHECK_NAME
+from cluster.text.input_files import read_input
+
+
+def load_known_failures(paths: Iterable[str], program: Program) -> dict[Signature, str]:
+    """Return the path of the repro with each signature. A directory stands for its `.json` files."""
+    repros: dict[str, tuple[Signature, ...]] = {}
+    for path in paths:
+        files = sorted(map(str, Path(path).glob("*.json"))) if os.path.isdir(path) else [path]
+        if not files:
+            raise UsageError(f"--known: the directory {path} has no .json file")
+        repros |= {file: _read_signatures(file, program) for file in files}
+    others = {signature: file for file, signatures in repros.items() for signature in signatures[1:]}
+    return others | {signatures[0]: file for file, signatures in repros.items()}
+
+
+def _read_signatures(path: str, program: Program) -> tuple[Signature, ...]:
+    repro = decode_program_repro(read_input(path, REPRO_BYTES_MAX), path)
+    if repro is None:
+        raise UsageError(f"--known: {path} is a repro of the built-in cluster")
+    if not _is_of_program(repro, program):  # another program's failure could hide a bug of this one
+        raise UsageError(f"--known: {path} is a failure of {repro.program.command}, not of {program.identity.command}")
+    if repro.finding.check in (UNKNOWN, CHECK_NAME):
+        raise UsageError(f"--known: {path} shows a stopped or vacuous run, or a missed `expect`, and no failed check")
+    setup = repro.setup
+    needs = list_needs([*parse_lines(setup, setup.faults), *parse_lines(setup, setup.script)])
+    return repro.signatures or (Signature(repro.finding.kind, needs),)
+
+
+def _is_of_program(repro: ProgramRepro, program: Program) -> bool:
+    """Compare only names, because a known failure stays known while the program is being changed."""
+    stored, file = repro.setup.options.servers, program.launcher.servers
+    if stored and file:
+        return bool({each.group for each in stored.servers} & {each.group for each in file.servers})
+    name = os.path.basename(program.launcher.runtime.program)
+    return not (stored or file) and (name in repro.program.command or name not in program.identity.command)

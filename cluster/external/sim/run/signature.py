@@ -1,0 +1,80 @@
+"""`Signature`: what tells one bug from another that fails the same check."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+import msgspec
+
+from cluster.commands import display_command, model
+from cluster.commands.script import ScriptLine
+from cluster.external.lab.durability import DurabilityCheck
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.telemetry.script.schedule import executed_command
+from cluster.text.phrases import join_words
+
+_DELAYING_VERBS: Final = ("latency", "reorder")
+_NOUNS: Final = {
+    "partition": "partitions",
+    "pause": "pauses",
+    "crash": "crashes",
+    "power": "power losses",
+    "stop": "shutdowns",
+    "wipe": "wipes",
+    "loss": "lost messages",
+    "dup": "duplicated messages",
+    "lose-response": "lost responses",
+    "skew": "clock jumps",
+    "drift": "clock drift",
+    "disk": "disk faults",
+}
+
+
+class Signature(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Failures with the same signature count as one bug.
+
+    Attributes:
+        kind: See `Finding.kind`.
+        needs: The kinds of fault that are enough for the failure, such as "crash" and "action compact", sorted.
+        is_late: Whether the writes that failed the durability check came back, as opposed to being lost.
+    """
+
+    kind: tuple[str, str]
+    needs: tuple[str, ...]
+    is_late: bool = False
+
+    def covers(self, other: Signature) -> bool:
+        """Return whether this bug could have caused the other failure, which has the same needs or more."""
+        return (self.kind, self.is_late) == (other.kind, other.is_late) and set(self.needs) <= set(other.needs)
+
+    def describe_needs(self) -> str:
+        names = [name for name in self.needs if name != "crash" or "power" not in self.needs]
+        nouns = [_NOUNS.get(name, f"the {name}" if name.startswith("action ") else f"`{name}`") for name in names]
+        return f"only {join_words(nouns)}" if nouns else "no fault, or only delays"
+
+
+def list_needs(lines: Iterable[ScriptLine]) -> tuple[str, ...]:
+    """Return the kinds of these faults. A power loss is also a crash.
+
+    Delays are not among them. They make any race likelier, so one bug would appear both with and without them.
+    """
+    needs = set()
+    for line in lines:
+        match command := executed_command(line.command):
+            case model.Action():
+                needs.add(f"action {command.name}")
+            case model.Power():
+                needs |= {"crash", "power"}
+            case model.Isolate():
+                needs.add("partition")
+            case model.Disk(mode="slow"):
+                pass
+            case _ if isinstance(command, model.Fault | model.LoseResponse | model.Wipe):
+                needs.add(display_command(command.verb))
+    return tuple(sorted(needs.difference(_DELAYING_VERBS)))
+
+
+def sign(outcome: ProgramOutcome, kind: tuple[str, str]) -> Signature:
+    """Return the signature of a failure, if it needs every kind of fault in its run."""
+    return Signature(kind, list_needs(outcome.injected), kind[0] == DurabilityCheck.name and not outcome.has_lost_write)

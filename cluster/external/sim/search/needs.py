@@ -1,0 +1,123 @@
+"""Tells the failures of one check apart, by running a seed again without one kind of fault after another.
+
+A kind is dropped for good if the failure stays:
+
+    compact, crash, power    fails      the seed itself
+    compact, crash           fails      each power loss is now a plain crash
+    crash                    fails
+    no fault                 passes     so it needs only crashes
+
+A rerun that fails proves that a kind is not needed, but one that passes may only have missed a race. A signature can
+therefore have too many needs, and never too few. A failure is known only if a run with exactly the known needs shows
+it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import NamedTuple, TypeGuard
+
+from msgspec.structs import asdict, replace
+
+from cluster.causes.own.diagnosis import HANG
+from cluster.check.violation import UNKNOWN
+from cluster.commands import model
+from cluster.external.sim.run.launcher import Launcher
+from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.run.signature import Signature, list_needs, sign
+from cluster.external.sim.search import edits
+from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
+from cluster.external.sim.search.shrink import limit_turns, shrink
+from cluster.external.sim.setup import ProgramSetup
+from cluster.telemetry.script.expectation import CHECK_NAME
+
+
+class Classified(NamedTuple):
+    """A failure's signature, a run of its seed that has only those needs, and the repro that makes it known, or ""."""
+
+    signature: Signature
+    run: ProgramOutcome
+    known_as: str
+
+
+def classify_failures(
+    launcher: Launcher, outcome: ProgramOutcome, known: Mapping[Signature, str]
+) -> dict[tuple[str, str], Classified]:
+    """Classify each violation of a seed, by its kind. The result depends only on the seed and on `known`.
+
+    A check reports only one failure, and a failure can end a run. So any further kind that a rerun shows is included.
+    """
+    runner = CandidateRunner(launcher)  # one bug often fails several checks, which then share their reruns
+    classes: dict[tuple[str, str], Classified] = {}
+    while True:
+        runs = filter(_is_usable, (outcome, *(rerun for _, rerun in runner.known)))
+        failures = ((run, finding) for run in runs for finding in run.findings if finding.kind not in classes)
+        # An `expect` is about the script's faults, which no rerun changes.
+        failure = next(((run, finding.kind) for run, finding in failures if finding.check != CHECK_NAME), None)
+        if failure is None:
+            return classes
+        run, kind = failure
+        run = _Reduction(runner, run, kind).reduce(known)
+        signature = sign(run, kind)
+        if signature not in known and any(each.covers(signature) for each in known):
+            # It looks like a known failure, but needs more. If the reruns were only unlucky, finer edits will show it.
+            run = shrink(launcher, run, kind, lambda _: None).best
+            signature = sign(run, kind)
+        classes[kind] = Classified(signature, run, known.get(signature, ""))
+
+
+def _is_usable(run: ProgramOutcome | None) -> TypeGuard[ProgramOutcome]:
+    """Each rerun of a hang would take seconds, and no replay would stop where a long rerun was stopped."""
+    return run is not None and not run.find((UNKNOWN, HANG)) and not run.find((UNKNOWN, TOO_LONG))
+
+
+class _Reduction:
+    def __init__(self, runner: CandidateRunner, outcome: ProgramOutcome, kind: tuple[str, str]) -> None:
+        self._runner = runner
+        self._run = outcome
+        self._signature = sign(outcome, kind)
+        self._turns_max = limit_turns(outcome)
+
+    def reduce(self, known: Collection[Signature]) -> ProgramOutcome:
+        suspects = [each for each in known if each.covers(self._signature)]
+        # If the seed has met both a known bug and another, dropping the known needs first leaves the other.
+        first = {name for each in suspects for name in each.needs}
+        self._drop_each(first)
+        for suspect in suspects:  # this usually saves a rerun for each other kind
+            if suspect.covers(self._signature) and self._try(suspect.needs):
+                return self._run
+        self._drop_each(set(self._signature.needs) - first)
+        return self._run
+
+    def _drop_each(self, names: Collection[str]) -> None:
+        # A failure that a plain crash can cause is the worse one, so it must not count as one of a power loss.
+        for name in sorted(names, key=lambda name: (name != "power", name)):
+            needs = self._signature.needs
+            if name in needs and not (name == "crash" and "power" in needs and "power" in names):
+                self._try([each for each in needs if each != name])
+
+    def _try(self, needs: Collection[str]) -> bool:
+        """Continue with the run that has only these kinds of fault, if it fails in the same way."""
+        setup = _keep_only(self._run.setup, needs)
+        if setup == self._run.setup:
+            return set(self._signature.needs) <= set(needs)  # a script's faults stay
+        [run] = self._runner.run_each(iter([Candidate(setup, None, self._turns_max)]))
+        kind = self._signature.kind
+        if not _is_usable(run) or not run.find(kind):
+            return False
+        if not (signature := sign(run, kind)).covers(self._signature):
+            return False
+        self._run, self._signature = run, signature
+        return set(signature.needs) <= set(needs)
+
+
+def _keep_only(setup: ProgramSetup, needs: Collection[str]) -> ProgramSetup:
+    original = edits.list_faults(setup)
+    lines = [
+        replace(line, command=model.Crash(**asdict(line.command)))
+        if isinstance(line.command, model.Power) and "power" not in needs
+        else line
+        for line in original
+    ]
+    kept = [line for line in lines if set(list_needs([line])) <= set(needs)]
+    return setup if kept == original else edits.with_faults(setup, kept)

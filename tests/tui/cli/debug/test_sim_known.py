@@ -1,0 +1,96 @@
+"""`sim --explore` tells two bugs of one check apart, and `--known` skips only the one that it names."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.programs import needs
+from tui.cli import run
+
+pytestmark = [needs("native"), pytest.mark.exhaustive]
+
+TESTS = Path(__file__).parents[3]
+# The store never syncs its log, and its compaction drops a value. SIGCONT is a compaction that does nothing.
+STORE = f"""
+workload = "lin-kv"
+param = {{ bug = "never syncs", compaction = "USR1" }}
+
+[server.store]
+ports = ["client"]
+cwd = "{{data}}"
+file.open = ""
+command = ["{{python}}", "-IS", "{TESTS}/cluster/causes/own/buggy_store.py", "{{param.bug}}", "{{client}}"]
+client = "redis://127.0.0.1:{{client}}"
+action.compact = {{ effect = "maintain", command = ["sh", "-c", "kill -{{param.compaction}} {{pid}}"] }}
+"""
+SEARCH = ("store.toml", "--explore", "1h", "--for", "4s", "--rate", "10", "--jobs", "1")
+SEEDS = ("--seeds", "0..5")
+POWER = ["crash", "power"]
+
+
+@pytest.fixture
+def sim(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    Path("store.toml").write_text(STORE)
+
+    def sim(*arguments):
+        run(["sim", *arguments, "--json"])
+        return json.loads(capsys.readouterr().out)
+
+    return sim
+
+
+def list_losses(report):
+    return [each for each in report["violations"] if each["monitor"] == "acked"]
+
+
+def list_verbs(failure):
+    return [line.split()[2] for line in failure["faults"]]
+
+
+def test_two_bugs_of_one_check_get_two_repros_and_either_can_be_known(sim, capsys):
+    compaction, power = list_losses(sim(*SEARCH, *SEEDS))
+    assert (compaction["needs"], list_verbs(compaction)) == (["action compact"], ["action"])
+    assert (power["needs"], list_verbs(power)) == (POWER, ["power"])
+    assert compaction["repro"] == f"repro-store-acked-{compaction['seeds'][0]}.json"
+    # Each repro shows its own bug: it still fails when the other is fixed.
+    assert sim("--repro", compaction["repro"], "store.toml", "--param", "bug=none")["replay"]["reproduced"]
+    assert sim("--repro", power["repro"], "store.toml", "--param", "compaction=CONT")["replay"]["reproduced"]
+
+    again = (*SEARCH, *SEEDS, "--no-shrink", "--out", "again")
+    rest = sim(*again, "--known", power["repro"])
+    assert [each["needs"] for each in rest["violations"]] == [["action compact"]]
+    assert (rest["exit_code"], rest["known"][power["repro"]] >= power["count"]) == (1, True)
+
+    Path("known").mkdir()
+    for failure in (compaction, power):
+        shutil.copy(failure["repro"], "known")
+    assert run(["sim", *again, "--known", "known", "--stop", "1", "--out", "unused"]) == 0
+    text = capsys.readouterr().out
+    assert "Only known failures occurred" in text
+    assert f"known/{compaction['repro']}: in {compaction['count']} seeds; needs only the action compact" in text
+    assert not Path("unused").exists()
+
+
+def test_a_known_power_loss_does_not_hide_a_loss_that_a_plain_crash_causes(sim):
+    plain = ("store.toml", "--for", "4s", "--rate", "10", "--faults", "power")
+    known = list_losses(sim(*plain))[0]["repro"]
+    assert sim(*plain, "--seeds", "0..2", "--known", known)["known"][known]
+    worse = sim(*plain, "--known", known, "--param", "bug=keeps nothing", "--no-shrink", "--out", "worse")
+    assert (worse["exit_code"], worse["known"]) == (1, {known: 0})
+    assert {tuple(each["needs"]) for each in worse["violations"]} == {("crash",)}
+
+
+def test_a_released_repro_can_be_known_but_only_for_its_own_program(sim, capsys):
+    for name in ("once.py", "repro-7.json"):
+        shutil.copy(TESTS / "released/71c7d84b" / name, name)
+    options = ("-w", "broadcast", "-n", "3", "--for", "3s", "--seeds", "0..3", "--known", "repro-7.json")
+    report = sim("once.py", *options, "--faults", "loss")
+    assert (report["exit_code"], report["violating_seeds"]) == (0, 0)
+    assert report["known"] == {"repro-7.json": report["seed_verdicts"]["violation"]}
+    shutil.copy("once.py", "other.py")
+    for program in ("other.py", "store.toml"):
+        assert run(["sim", program, "--known", "repro-7.json"]) == 2
+        assert f"once.py, not of {program}" in capsys.readouterr().err
