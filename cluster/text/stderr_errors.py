@@ -146,3 +146,11 @@ class LastError:
         self.message = line.removeprefix("Caused by: ")[:_TEXT_CHARS_MAX]
         self._frame = frame
         self._trace_lines_left = _TRACE_GAP_LINES_MAX
+
+
+def quote_last_line(lines: Sequence[str]) -> str:
+    """Return an error suffix for a program that has timed out. It has survived any earlier error."""
+    line = next((line.strip() for line in reversed(lines) if line.strip()), "")
+    if not line:
+        return "; it printed no line, or did not flush its output"
+    return f'; its last line was "{line[:_TEXT_CHARS_MAX]}{"…" * (len(line) > _TEXT_CHARS_MAX)}"'

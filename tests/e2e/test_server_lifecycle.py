@@ -63,7 +63,11 @@ async def test_setup_steps_run_once_in_order_and_init_runs_again_after_a_wipe(la
     ("lines", "timeout_s", "reason"),
     [
         (f"[setup.seed]\ncommand = {shell('echo no schema; exit 3')}", 60, "seed exited with status 3: no schema"),
-        (f'depends_on = ["seed"]\n[setup.seed]\ncommand = {shell("sleep 600")}', 1, "seed did not finish within 1 s"),
+        (
+            f'depends_on = ["seed"]\n[setup.seed]\ncommand = {shell("echo table locked; sleep 600")}',
+            3,
+            'seed did not finish within 3 s (ready_timeout); its last line was "table locked"',
+        ),
         (f"init = {shell('echo no disk; exit 4')}", 60, "db exited with status 4 during startup: no disk"),
     ],
 )

@@ -57,6 +57,7 @@ from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.stderr_errors import quote_last_line
 
 NEMESIS_FAULTY_US: Micros = 8 * SECOND  # the default duration of each fault
 NEMESIS_HEALED_US: Micros = 3 * SECOND  # the default time between two faults
@@ -242,9 +243,11 @@ class UserNodeLab(Lab):
     async def _limit_setup_step(self, step: str) -> None:
         await self.clock.sleep(self.options.init_timeout_us)
         if step not in self._finished_steps:
+            log = self.launcher.log_path(step)
+            quote = quote_last_line(read_last_lines(log, self._log_offsets.get(log, 0)))
             self._fail(
                 f"the setup step {self.target.programs[step].name} did not finish within "
-                f"{self.options.init_timeout_us / SECOND:g} s (see {self.launcher.log_path(step)})"
+                f"{self.options.init_timeout_us / SECOND:g} s (ready_timeout){quote} (see {log})"
             )
 
     async def _finish_after_delay(self, duration_us: Micros) -> None:

@@ -29,6 +29,7 @@ from cluster.external.states.node_states import NodeStates
 from cluster.server_file.model import Probe, Server
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, LinkTraffic, NodeTraffic, TrafficCounted
+from cluster.text.stderr_errors import quote_last_line
 
 _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
 
@@ -112,7 +113,11 @@ class ServerCluster:
         network = self._explain_network() or explain_ports(server, ports)
         if not (network or exception) and (progress := self.find_progress(server.node)):
             return f"; it may need a longer ready_timeout, because it is still logging: {progress[1]}"
-        return f"{network}; {exception}" if exception else network
+        if exception:
+            return f"{network}; {exception}"
+        # After a restart, the story quotes the log.
+        line = "" if self.monitors[server.node].has_been_ready else self._starting[server.node].last_line
+        return network + (line and quote_last_line([line]))
 
     def monitor(self, node: NodeId, epoch: int, pid: int, on_ready: Callable[[], None] = lambda: None) -> None:
         """Probe a server's new process, until `forget` is called."""

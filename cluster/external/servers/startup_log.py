@@ -20,14 +20,16 @@ _LINES_MAX = 200  # more than one round of a loop logs
 
 
 class StartupLog:
-    """The lines of one process that are neither repetitions nor setbacks."""
+    """The lines of one process that are neither repetitions nor setbacks. `last_line` may be either."""
 
     def __init__(self) -> None:
+        self.last_line = ""
         self._seen = deque[str](maxlen=_LINES_MAX)
         self._last: tuple[Micros, str] = (0, "")
         self._gap_max_us: Micros = SECOND  # output can be this late in real time
 
     def feed(self, at_us: Micros, line: str) -> None:
+        self.last_line = line.strip() or self.last_line
         text = _TIMESTAMP.sub("", line).strip()
         if text and text not in self._seen and not _SETBACK.search(text):
             if self._seen:
