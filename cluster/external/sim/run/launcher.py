@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 from cluster.core.types import Micros
@@ -10,6 +11,7 @@ from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.runtimes.turns import NodeDebugger
 from cluster.external.targets import TargetKind, kind_of
 from cluster.server_file.model import ServerFile
+from cluster.telemetry.traffic import StderrLine
 
 CUT_SHORT: Final = "cut-short"  # the code of a run that its `Cutoff` has stopped
 
@@ -36,6 +38,7 @@ class Launcher(NamedTuple):
     is_in_sweep: bool = False  # see `CustomInvariant`
     turns_before_hang: int | None = None  # in an earlier run of the same setup
     cutoff: Cutoff | None = None
+    log_setup_step: Callable[[StderrLine], None] | None = None  # no event has these lines
 
     @property
     def kind(self) -> TargetKind:

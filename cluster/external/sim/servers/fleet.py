@@ -33,6 +33,7 @@ from cluster.server_file.passwords import mask_passwords
 from cluster.supervisor.fleet import STOP_GRACE_S
 from cluster.telemetry.events import Event, ProcessChanged, UnexpectedExit
 from cluster.telemetry.violations import ViolationDetail
+from cluster.text.stderr_errors import quote_last_line
 
 _DISK_EXIT_US: Final[Micros] = 10 * SECOND  # as in real time, a disk error does not explain a later exit
 # Servers also reopen locks, PID files and unpacked code, but can do without them.
@@ -207,8 +208,10 @@ class ServerFleet:
         timeout_us = self._setup.options.init_timeout_us
 
         def time_out() -> None:
-            reason = f"{server.name} did not finish within {timeout_us / SECOND:g} s"
-            raise EnvironmentFailed(f"{subject} failed: {reason}{self.save_log(server.node)}")
+            self._programs.flush_log(program)
+            reason = f"{server.name} did not finish within {timeout_us / SECOND:g} s (ready_timeout)"
+            quote = quote_last_line(program.log_tail)
+            raise EnvironmentFailed(f"{subject} failed: {reason}{quote}{self.save_log(server.node)}")
 
         def handle_exit(exited: NodeExited) -> None:
             timer.cancel()
@@ -218,7 +221,7 @@ class ServerFleet:
             on_success(member)
 
         timer = self._engine.loop.schedule(self._clock.lab_us + timeout_us, time_out)
-        member.initializer = self._programs.start(
+        member.initializer = program = self._programs.start(
             server.node, command, build_environment(server.env), handle_exit, machine=server.node
         )
         member.log_tail = member.initializer.log_tail

@@ -26,6 +26,7 @@ from cluster.external.sim.servers.wires import OBSERVER
 from cluster.external.sim.setup import HOP_US, ProgramSetup
 from cluster.server_file.passwords import mask_passwords
 from cluster.sim.rng import SeededRng
+from cluster.telemetry.traffic import StderrLine
 
 NANOS_PER_US: Final = 1_000
 
@@ -108,6 +109,7 @@ class Programs:
         self.start_count = 0
         self.expects_hang = False  # in the next turn
         self.debugger: NodeDebugger | None = None
+        self.log_setup_step: Callable[[StderrLine], None] | None = None
 
     def start(
         self,
@@ -185,6 +187,11 @@ class Programs:
         program.host.close()
         self._sandbox.free_ports.append(program.ports)
 
+    def flush_log(self, program: Program) -> None:
+        """Log the unfinished line of a program that has timed out, such as "Waiting for db....."."""
+        if program.process is not None and (rest := program.process.pipes.stderr):
+            self._handle_output(program, Turn(stderr=[line.decode(errors="replace") for line in rest.splitlines()]))
+
     async def run_probe(
         self, command: Sequence[str], variables: Mapping[str, str], bytes_max: int
     ) -> tuple[int, bytes]:
@@ -259,6 +266,10 @@ class Programs:
             self.debugger.record_log(program.name, turn.stderr)
         if turn.stderr:
             program.log_tail += (mask_passwords(line, self._passwords) for line in turn.stderr[-_LOG_TAIL_LINES:])
+            if self.log_setup_step and (server := self._sandbox.programs.get(program.name)) and server.is_setup:
+                for line in turn.stderr:
+                    text = mask_passwords(line, self._passwords)
+                    self.log_setup_step(StderrLine(self._clock.lab_us, server.node, text))
         self._on_turn(program.name, turn)
 
     def close(self) -> None:

@@ -90,6 +90,7 @@ class ServerRun(Run):
                 self._invariants,
             )
             engine.programs.debugger = self._launcher.debugger
+            engine.programs.log_setup_step = self._launcher.log_setup_step
             engine.network.wires.log = None if self._listener is None else PacketLog(setup.nodes)
             with closing(engine):
                 self._nodes = ServerFleet(setup, engine, self._events.emit, self._report_crash, self._checkers.exits)
