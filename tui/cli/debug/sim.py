@@ -252,7 +252,7 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     "--log-dir",
     type=click.Path(file_okay=False),
     default="",
-    help="Write each server's log to this directory. Needs --repro or a single seed.",
+    help="Write the logs of servers and setup steps to this directory. Needs --repro or a single seed.",
 )
 @click.option("--pdb", is_flag=True, help="With PROGRAM: Stop at breakpoint(), in the first seed that reaches one.")
 @click.option("--details", is_flag=True, help="With PROGRAM or servers: Print the full report, with each witness.")

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from cluster.causes.own.diagnosis import Diagnosis
-from cluster.external.sim.driver import record_into, run_program
+from cluster.external.sim.driver import record_into
 from cluster.external.sim.repros.repro import Program
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.search.report import ProgramReport
@@ -21,6 +21,7 @@ from cluster.telemetry.traffic import STDERR_CHARS_MAX
 from cluster.text.output_files import write_atomically
 from tui.browser.run_page.page import Page
 from tui.browser.run_page.timeline import Timeline
+from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.options import remove_options
 from tui.cli.own.pages import format_command, read_server_file, warn_on_error
 
@@ -52,7 +53,7 @@ def save_rerun_page(
     is_saved = False
     with warn_on_error("the page"):
         recorded: list[Event | HistoryLine] = []
-        outcome = run_program(program.launcher, setup, record_into(recorded))
+        outcome = run_with_progress(program.launcher, setup, record_into(recorded), "rerunning for the page")
         write_atomically(Path(path), _build_page(ctx, program, recorded, outcome, diagnosis).render().encode())
         is_saved = True
     return path if is_saved else ""

@@ -17,7 +17,7 @@ from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND
 from cluster.external.lab.options import parse_clients, parse_nodes
-from cluster.external.sim.driver import record_into, run_program
+from cluster.external.sim.driver import record_into
 from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
@@ -49,6 +49,7 @@ from tui.cli.debug.sim_program_report import (
     format_strict_command,
 )
 from tui.cli.debug.sim_servers import load_server_argument, run_with_logs
+from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.debug.sweep_progress import Progress
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.own import own
@@ -299,7 +300,7 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
     if options["log_dir"]:
         outcome = run_with_logs(program.launcher, repro.setup, options["log_dir"], record_into(recorded))
     else:
-        outcome = run_program(program.launcher, repro.setup, record_into(recorded))
+        outcome = run_with_progress(program.launcher, repro.setup, record_into(recorded), "replaying the repro")
     report = recheck(program, repro, options["repro"], outcome, recorded, sweep)
     is_same = report.replay and not report.replay.difference
     page = options["page"]

@@ -11,18 +11,18 @@ import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
-from cluster.external.sim.driver import run_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome, RunListener
 from cluster.external.sim.servers.files import load_simulated_servers
+from cluster.external.sim.servers.variants import apply_params
 from cluster.external.sim.setup import ProgramSetup
-from cluster.external.targets import kind_of
 from cluster.server_file.loading import is_server_file
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import MASK
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.traffic import StderrLogged
+from cluster.telemetry.traffic import StderrLine, StderrLogged
+from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.examples import find_shipped_server
 from tui.cli.own.lab_spec import MESSAGE_NODE_OPTIONS, parse_param
 from tui.cli.own.options import SERVER_OPTIONS
@@ -62,21 +62,27 @@ def load_server_argument(ctx: click.Context, workload: str | None) -> ServerFile
 def run_with_logs(
     launcher: Launcher, setup: ProgramSetup, log_dir: str, listener: RunListener = lambda _: None
 ) -> ProgramOutcome:
-    """Run a setup, and write each server's output to NAME.log. Lines begin with the time that a witness uses."""
+    """Run a setup, and write each server's and setup step's output to NAME.log, with the times that a witness uses."""
+
+    def write_line(line: StderrLine) -> None:
+        logs[line.node].write(f"{line.at_us / SECOND:.6f} {line.text}\n".encode(errors="replace"))
 
     def write(event: Event | HistoryLine) -> None:
         listener(event)
         for line in event.lines if isinstance(event, StderrLogged) else ():
-            logs[line.node].write(f"{line.at_us / SECOND:.6f} {line.text}\n".encode(errors="replace"))
+            write_line(line)
 
+    file = apply_params(launcher, setup).servers
+    assert file is not None
     opener = partial(os.open, mode=0o600)
     try:
         os.makedirs(log_dir, exist_ok=True)
         with ExitStack() as stack:
             logs = {
-                node: stack.enter_context(open(Path(log_dir, f"{name}.log"), "wb", buffering=0, opener=opener))
-                for node, name in kind_of(setup.options.servers).names.items()
+                each.node: stack.enter_context(open(Path(log_dir, f"{each.name}.log"), "wb", 0, opener=opener))
+                for each in (*file.servers, *file.setups)
             }
-            return run_program(launcher, setup, write)
+            launcher = launcher._replace(log_setup_step=write_line)
+            return run_with_progress(launcher, setup, write, f"saving the logs of seed {setup.seed}")
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {error.filename or log_dir}: {error.strerror}") from error

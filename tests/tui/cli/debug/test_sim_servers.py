@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import base64
 import json
+import math
 import re
 import shlex
 import shutil
 import subprocess
 import sys
+import threading
 import zlib
 from pathlib import Path
 
@@ -16,6 +18,7 @@ import psutil
 import pytest
 
 import faultline
+from cluster.external.sim.driver import run_program
 from cluster.external.sim.repros import dependencies
 from cluster.external.sim.search import determinism
 from tests.cluster.supervisor.labs import ProcessWatcher
@@ -23,6 +26,7 @@ from tests.cluster.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import environment
 from tests.programs import needs
 from tui.cli import run
+from tui.cli.debug import sim_single_run, sweep_progress
 
 pytestmark = needs("native", "redis-server")
 CACHE = """
@@ -120,6 +124,38 @@ def test_suggested_replay_repeats_the_run_elsewhere_and_saves_logs(failed_sweep,
     assert (report["exit_code"], report["replay"]["same"]) == (1, True)
     assert report["servers"] == [{"node": "n1", "name": "cache"}]
     assert len(re.findall(r"(?m)^\d+\.\d{6} .*Ready to accept", Path("logs/cache.log").read_text())) == 2
+
+
+def test_setup_step_that_times_out_is_quoted_and_saved(capsys):
+    script = "echo login {cache.password}; sleep 1; printf waiting..; sleep 99"
+    Path("cache.toml").write_text(f'{CACHE}[setup.schema]\ncommand = ["sh", "-c", "{script}"]')
+    assert run(["sim", "cache.toml", "--seeds", "0..0", "--ready-timeout", "2s", "--log-dir", "logs"]) == 4
+    assert 'schema did not finish within 2 s (ready_timeout); its last line was "waiting.."' in capsys.readouterr().err
+    assert re.fullmatch(r"0\.\d{6} login \*\*\*\n2\.\d{6} waiting\.\.\n", Path("logs/schema.log").read_text())
+
+
+@pytest.mark.parametrize(
+    ("options", "activity"), [((), "replaying the repro"), (("--log-dir", "logs"), r"saving the logs of seed \d")]
+)
+def test_single_run_shows_its_progress(repro, monkeypatch, capsys, options, activity):
+    is_shown = threading.Event()
+    show_line = sweep_progress.Progress.show_line
+
+    def show(progress, line):
+        if ", at " in line:
+            progress._shown_s = -math.inf
+            show_line(progress, line)
+            is_shown.set()
+
+    def run_slowly(*arguments, **keywords):
+        outcome = run_program(*arguments, **keywords)
+        assert is_shown.wait(60)
+        return outcome
+
+    monkeypatch.setattr(sweep_progress.Progress, "show_line", show)
+    monkeypatch.setattr(sim_single_run, "run_program", run_slowly)
+    assert run(["sim", "--repro", repro, "cache.toml", *LOSSY, *options]) == 1
+    assert re.match(rf"\d+ s, {activity}, at \d+\.\d+ s\n", capsys.readouterr().err)
 
 
 @pytest.mark.processes
