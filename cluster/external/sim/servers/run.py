@@ -263,9 +263,7 @@ class ServerRun(Run):
         if probe.has_recovered:
             self._read_all_data()
         elif probe.errors:
-            cluster = self._engine.cluster
-            node = next(filter(cluster.find_progress, self._setup.nodes), next(iter(probe.errors)))
-            self._report_dead(node, "read acknowledged data", ViolationDetail(progress=cluster.find_progress(node)))
+            self._report_dead("read acknowledged data", ViolationDetail())
 
     def _check_writes(self) -> None:
         probe = self._recovery
@@ -289,9 +287,12 @@ class ServerRun(Run):
         if probe.errors and leaders and not leaders[0].client:
             probe.hint = f"no client could write, but the leader, {leaders[0].name}, has no `client`"
         elif probe.errors:
-            self._report_dead(next(iter(probe.errors)), "accept a write", ViolationDetail(operation="write"))
+            self._report_dead("accept a write", ViolationDetail(operation="write"))
 
-    def _report_dead(self, node: NodeId, ability: str, detail: ViolationDetail) -> None:
+    def _report_dead(self, ability: str, detail: ViolationDetail) -> None:
+        cluster = self._engine.cluster
+        node = next(filter(cluster.find_progress, self._setup.nodes), next(iter(self._recovery.errors)))
+        detail = replace(detail, progress=cluster.find_progress(node))
         self._engine.is_dead = True
         waited_s = (self.clock.lab_us - self._healed_us) // SECOND
         since = "all faults" if self._commands.injected else "the workload"

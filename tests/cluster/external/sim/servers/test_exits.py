@@ -9,6 +9,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
+from cluster.external.sim.servers.recovery import RecoveryProbe
 from cluster.telemetry.events import ProcessChanged, UnexpectedExit
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.e2e.fencing_server import describe_store
@@ -26,13 +27,13 @@ CRASH = "at 1 crash store for 100ms"
 
 @pytest.fixture
 def run(tmp_path):
-    def run_file(text, *script, for_s=5):
+    def run_file(text, *script, for_s=5, is_strict=True):
         """Return the outcome, and the records from which its story is built."""
         (tmp_path / "lab.toml").write_text(text)
         records = StoryRecords()
         with open_sweep(tmp_path / "lab.toml", *script, for_s=for_s, faults="none", rate=30) as (launcher, plan):
             setup = choose_setup(plan, 0)
-            setup = replace(setup, options=replace(setup.options, is_strict=True))
+            setup = replace(setup, options=replace(setup.options, is_strict=is_strict))
             return run_program(launcher, setup, records.add), records
 
     return run_file
@@ -130,6 +131,15 @@ def test_slow_recovery_names_ready_timeout(run, rest):
     assert round(story.lines[-2].at_us / SECOND) == 121
     assert "raise ready_timeout" in story.remark
     assert "longer ready_timeout" in outcome.warnings["ready"]
+
+
+def test_slow_recovery_names_ready_timeout_if_only_writes_are_probed(run, monkeypatch):
+    monkeypatch.setattr(RecoveryProbe, "choose_read", lambda _: None)  # as after shrinking has removed every read
+    _, records = run(describe_store("slow"), CRASH, is_strict=False)  # an earlier violation skips that probe
+    story = build_failure_story(records, check="recovery")
+    assert story.headline == "store was still starting when faultline stopped waiting."
+    assert story.lines[-1].text.startswith("no server could accept a write")
+    assert "raise ready_timeout" in story.remark
 
 
 def test_slow_recovery_passes_strict_with_a_longer_timeout(run):
