@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.reported_state import StateReported, StateViolated
 
 # The values of `LabOpened.kind`.
@@ -325,6 +325,23 @@ class CrashObserved(msgspec.Struct, frozen=True, array_like=True, tag="own-crash
     request: int = 0
 
 
+class MilestoneReached(msgspec.Struct, frozen=True, array_like=True, tag="milestone"):
+    """In an explored run, `node` has logged a line that matches the server file's milestone `name`.
+
+    If that triggers a fault, the event is repeated after the `FaultBegan`, `delay_us` later and with the fault's ID.
+    """
+
+    at_us: Micros
+    node: NodeId
+    name: str
+    fault: int = 0
+    delay_us: Micros = 0
+
+    def describe_moment(self) -> str:
+        delay = f"{self.delay_us // MS} ms" if self.delay_us >= MS else "right"
+        return f"{delay} after '{self.name}' on {self.node}"
+
+
 class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
     """The run entered a new phase. For `PHASE_FAILED`, `detail` is the error message.
 
@@ -437,6 +454,7 @@ TrafficEvent = (
     | StderrLogged
     | StdinWritten
     | CrashObserved
+    | MilestoneReached
     | PhaseChanged
     | MessagesManipulated
     | InterceptionChanged

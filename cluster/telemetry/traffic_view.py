@@ -28,6 +28,7 @@ from cluster.telemetry.traffic import (
     MessageRecord,
     MessagesLogged,
     MessagesManipulated,
+    MilestoneReached,
     PhaseChanged,
     RequestsLogged,
     RunChecked,
@@ -102,7 +103,7 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
             return replace(traffic, states={**traffic.states, event.node: state})
         case StateViolated():
             return replace(traffic, state_violations=(*traffic.state_violations, event)[:_STATE_VIOLATIONS_MAX])
-        case StdinWritten() | CrashObserved() | RequestsLogged():
+        case StdinWritten() | CrashObserved() | MilestoneReached() | RequestsLogged():
             return traffic
 
 

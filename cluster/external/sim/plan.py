@@ -22,7 +22,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.maelstrom.ordering import UNORDERED_FAULTS, check_ordered_verbs
 from cluster.external.nemesis import Nemesis
 from cluster.external.sim.explore.choices import Exploration
-from cluster.external.sim.explore.episodes import OUTAGE_KINDS, EpisodePlanner
+from cluster.external.sim.explore.episodes import OUTAGE_KINDS, EpisodePlanner, list_trigger_kinds
 from cluster.external.sim.setup import DURATION_MAX_US, PlannedOperation, ProgramSetup, check_setup, explain_unsupported
 from cluster.external.targets import kind_of
 from cluster.sim.rng import SeededRng
@@ -69,6 +69,7 @@ _KIND_CHANCE = 0.5  # every mix is as likely, because one kind can keep another 
 _MEMBER_ACTION_CHANCE = 0.15  # they need long calm stretches, which leave little time for anything else
 _EPISODE_SHARES = {LabKind.SERVERS: 0.8, LabKind.MESSAGE_NODES: 0.3}  # strikes at messages already overlap
 _POINT_SHARE = 0.6  # of those seeds; a server that always crashes in a rare step never shows what follows it
+_TRIGGER_SHARE = 0.7  # of those seeds, for the same reason
 _BACKGROUND_SHARE = 0.3  # of those seeds; loss, clock faults and disk errors mostly slow the search
 
 
@@ -275,6 +276,7 @@ def _choose_episode_setup(plan: SweepPlan, exploration: Exploration, seed: int) 
         service_timeout_us=wait_us,
         faults=tuple(_format_faults([each for each in timed if each[0] * MS < horizon_us])),
         point_kinds=plan.fault_kinds if target.servers and rng.chance(_POINT_SHARE) else (),
+        trigger_kinds=list_trigger_kinds(plan.fault_kinds, target, exploration) if rng.chance(_TRIGGER_SHARE) else (),
     )
 
 

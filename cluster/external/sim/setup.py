@@ -104,6 +104,30 @@ class CrashPoint(msgspec.Struct, frozen=True, kw_only=True):
         return isinstance(command, model.Crash) and line.at_us == self.at_us and command.for_us == self.for_us
 
 
+class Trigger(msgspec.Struct, frozen=True, kw_only=True):
+    """Holds back a random fault or action until `delay_us` after `node` has logged a milestone.
+
+    Attributes:
+        at_us, for_us, verb: Those of the fault's line, which identify it.
+        milestone: Its name in the server file.
+    """
+
+    at_us: Micros
+    for_us: Micros
+    verb: str
+    node: NodeId
+    milestone: str
+    delay_us: Annotated[int, msgspec.Meta(ge=0, le=DURATION_MAX_US)] = 0
+
+    def holds(self, line: ScriptLine) -> bool:
+        command = line.command
+        is_same = isinstance(command, model.Fault) and (command.verb, command.for_us) == (self.verb, self.for_us)
+        return is_same and line.at_us == self.at_us
+
+
+Hold = CrashPoint | Trigger
+
+
 class Pin(msgspec.Struct, frozen=True, array_like=True):
     """A message of the original run.
 
@@ -147,6 +171,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         numbers_repetitions: Whether the script has `every` lines that get fault IDs. In older repros, they get none.
         is_explored: Whether `--explore` chose it. Its faults can interrupt its actions, which may therefore fail.
         point_kinds: Like `strike_kinds`, for crash points that can overlap other faults and actions.
+        trigger_kinds: Like `strike_kinds`, for the faults and actions that milestones can trigger.
         params: The values that `--explore` chose for parameters of the server file.
     """
 
@@ -177,7 +202,18 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     pins: tuple[Pin, ...] = ()
     is_explored: bool = False
     point_kinds: tuple[str, ...] = ()
+    trigger_kinds: tuple[str, ...] = ()
+    triggers: tuple[Trigger, ...] = ()
     params: dict[str, str] = {}
+
+    @property
+    def holds(self) -> tuple[Hold, ...]:
+        """The conditions for which some of the `faults` wait."""
+        return (*self.crash_points, *self.triggers)
+
+    def with_holds(self, holds: Sequence[Hold]) -> ProgramSetup:
+        points = tuple(each for each in holds if isinstance(each, CrashPoint))
+        return replace(self, crash_points=points, triggers=tuple(each for each in holds if isinstance(each, Trigger)))
 
     def list_settings(self) -> list[str]:
         """Return the workload and `params`, each as "NAME=VALUE"."""
@@ -252,10 +288,17 @@ def check_setup(setup: ProgramSetup) -> None:
         raise UsageError("the latency or a workload option is out of range")
     if not all(0 <= operation.client < setup.clients for operation in setup.operations):
         raise UsageError(f"an operation names a client that does not exist; the clients are 0 to {setup.clients - 1}")
-    faults = parse_lines(setup, setup.faults, "faults")
+    _check_holds(setup, parse_lines(setup, setup.faults, "faults"))
+    parse_lines(setup, setup.script)
+
+
+def _check_holds(setup: ProgramSetup, faults: Sequence[ScriptLine]) -> None:
+    options = setup.options
     for point in setup.crash_points:
         for line in filter(point.holds, faults):
             is_target = {point.node, "all"}.intersection(*line.command.target_expressions())
             if not options.servers or point.node not in setup.nodes or not is_target or line.command.verb == "stop":
                 raise UsageError(f"a crash point names {point.node[:40]!r}, which '{line.text}' does not crash")
-    parse_lines(setup, setup.script)
+    for trigger in setup.triggers:
+        if not options.servers or trigger.node not in setup.nodes:
+            raise UsageError(f"a trigger names {trigger.node[:40]!r}, which is not a server")

@@ -8,7 +8,8 @@ How a line gets onto the screen, with "1.6 s  n0 loses power" as the example:
    and `requests` for an application's check.
 3. `context` replays the events, and makes a line of each fault and restart. `roles` does so for roles and states.
 4. `suspects` rates each fault against the proof. This one destroyed data of n0 after n0 had acknowledged the write.
-5. `builder` selects the best-rated lines, counts the others, and marks the causes that reruns have found.
+5. `builder` selects the best-rated lines, counts the others, and marks the causes that reruns have found. `milestones`
+   adds the rare states that the accused server has logged.
 6. `layout` formats the `FailureStory` (see `model`) for the terminal and `why violation`. The page and the debugger
    draw it themselves, and `steps` finds the debugger's step for each line.
 

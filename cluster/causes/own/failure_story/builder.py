@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
 from cluster.causes.own.failure_story.context import Context
 from cluster.causes.own.failure_story.legacy import read_cause
+from cluster.causes.own.failure_story.milestones import add_milestones
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.processes import select_dead_thread
 from cluster.causes.own.failure_story.proofs import DURABILITY, describe_violation
@@ -81,7 +82,9 @@ def build_failure_story(
     request_lines, request_remark = requests.describe_all(faults)
     lines += request_lines
     lines += [*_select_roles(roles, faults, focus, proof), *select_dead_thread(records, proof), *proof]
-    lines = sorted(_add_causes(lines, causes, records.crashes), key=_order_line)
+    lines = add_milestones(
+        sorted(_add_causes(lines, causes, records.crashes), key=_order_line), list(records.milestones)
+    )
     omitted = {
         "other role change": sum(line.at_us >= lines[0].at_us and line not in lines for line in roles),
         "other witness row": sum(line not in lines for line in story.lines),

@@ -44,6 +44,7 @@ class Context:
         self._ends = {each.id: each for each in records.context if isinstance(each, events.FaultEnded)}
         self._crashes = defaultdict[tuple[Micros, NodeId], list[traffic.CrashObserved]](list)
         self._requests = records.requests
+        self._triggers = {each.fault: each for each in records.milestones if each.fault}
         self._stopped_by: dict[NodeId, Fault] = {}
         self._recovered_from: dict[NodeId, Fault] = {}
         for crash in records.crashes:
@@ -123,6 +124,8 @@ class Context:
         duration_us = lab_duration_us(self.view, began.at_us, end.at_us) if end else 0
         if duration_us >= MS and began.kind not in _KILLING_VERBS:
             text += f" for {format_duration(duration_us)}"
+        if trigger := self._triggers.get(began.id):
+            text += f", {trigger.describe_moment()}"
         if end and end.reason == "failed":
             text += ", and fails"
         stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-response") else ()

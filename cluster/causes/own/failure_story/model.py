@@ -9,7 +9,9 @@ import msgspec
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.traffic import RequestRecord
 
-LineKind = Literal["fault", "repair", "role", "operation", "request", "state", "exit", "disk", "cause", "check"]
+LineKind = Literal[
+    "fault", "repair", "role", "operation", "request", "state", "exit", "disk", "cause", "check", "milestone"
+]
 
 
 class StoryLine(msgspec.Struct, frozen=True):

@@ -40,6 +40,7 @@ class StoryRecords:
         self.opened: events.LabOpened | None = None
         self.context = deque[events.Event](maxlen=_RECORDS_MAX)
         self.crashes = deque[traffic.CrashObserved](maxlen=_RECORDS_MAX)
+        self.milestones = deque[traffic.MilestoneReached](maxlen=_RECORDS_MAX)
         self.requests: dict[int, traffic.RequestRecord] = {}
         self.lacks_requests = False  # because of a rate or size limit
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
@@ -62,6 +63,8 @@ class StoryRecords:
             case traffic.CrashObserved():
                 self._has_crash_events = True
                 self.crashes.append(item)
+            case traffic.MilestoneReached():
+                self.milestones.append(item)
             case traffic.RequestsLogged():
                 self._add_requests(item)
             case traffic.StderrLogged():

@@ -25,6 +25,7 @@ class Exploration(msgspec.Struct, frozen=True, kw_only=True):
     actions: tuple[str, ...] = ()
     costly_actions: tuple[str, ...] = ()
     member_actions: tuple[str, ...] = ()
+    milestones: tuple[str, ...] = ()
     varies_duration: bool = True
     varies_clients: bool = True
 

@@ -33,6 +33,13 @@ _ROUTINE_GAPS_MS: Final = (400, 1_500)
 _HEALTHY_MS: Final = 6_000  # many systems change their members only after some seconds of health
 
 
+def list_trigger_kinds(kinds: Sequence[str], target: TargetKind, exploration: Exploration) -> tuple[str, ...]:
+    """Return those of `kinds` that a milestone can trigger: the outages, and the actions that can run at any time."""
+    unsuitable = (*exploration.costly_actions, *exploration.member_actions)
+    suitable = (*OUTAGE_KINDS, *(name for name in target.actions if name not in unsuitable))
+    return tuple(kind for kind in target.omit_undos(kinds) if kind in suitable and exploration.milestones)
+
+
 class EpisodePlanner:
     """`kinds` has the seed's kinds of fault and its actions."""
 

@@ -132,7 +132,7 @@ class CommandRunner(Generic[_StrikerT]):
         self.faults = _SimulatedFaults(setup, nodes, events, clock)
         self._script = parse_lines(setup, setup.script)
         faults = parse_lines(setup, setup.faults)
-        timed = [line for line in faults if not any(point.holds(line) for point in setup.crash_points)]
+        timed = [line for line in faults if not any(each.holds(line) for each in setup.holds)]
         self._executions = heapq.merge(
             iter_executions(timed, setup.duration_us, is_random=True),
             iter_executions(self._script, setup.duration_us),
@@ -328,11 +328,11 @@ class CommandRunner(Generic[_StrikerT]):
 
     def inject_strike(self, line: ScriptLine) -> int:
         """Begin a random fault now. Return its ID, or 0 if it has not begun."""
-        try:
-            result = self._execute(Execution(line.at_us, 0, line, is_random=True))
-        except UsageError:  # its target is down
-            return 0
-        return result.fault if result else 0
+        count = len(self.injected)
+        with suppress(UsageError):  # its target is down or busy
+            self._execute(Execution(line.at_us, 0, line, is_random=True))
+        # An action has no result until its command ends.
+        return next(reversed(self._injected_indexes)) if len(self.injected) > count else 0
 
     def _end_strike(self, fault_id: int) -> None:
         if faults := self.faults.table.find(fault_id):

@@ -89,7 +89,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         warnings, notes: The first text of each kind, by a code for that kind.
         lost_changes: The file operations that a power loss discarded or tore.
         crash_details: Where each crash inside a step struck, and what each power loss discarded.
-        fault_points: Where each fault with a `CrashPoint` struck, in words, by the fault's ID.
+        fault_points: Where each fault with a `CrashPoint` or a `Trigger` struck, in words, by the fault's ID.
         imports: The paths of the files that the nodes imported, apart from the standard library.
         downtime_us: See `RecoveryCheck.downtime_us`.
         state_checks: The checks of the nodes' reported state that examined anything.
@@ -105,6 +105,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         actions: How often each named action succeeded.
         action_failures: Why each attempt at an action failed, by the action's name.
         situations, milestones: See `ReachCounter`.
+        triggered: See `MilestoneStriker.counts`.
         risky_points: See `PointStriker.count_strikes`.
         dead_thread, checks: See `qualify_pass`.
         answered: See `TrafficCounted`.
@@ -159,6 +160,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     action_failures: dict[str, list[str]] = {}
     situations: dict[Situation, int] = {}
     milestones: dict[str, int] = {}
+    triggered: dict[tuple[str, str], int] = {}
     risky_points: dict[str, int] = {}
     dead_thread: str = ""
     checks: frozenset[str] = frozenset()

@@ -63,6 +63,9 @@ class ReachCounter:
     def record_successful_action(self) -> None:
         self.situations[Situation.MISSED_ACTION] += bool(self._outages)
 
-    def read_log(self, lines: Sequence[str]) -> None:
-        for name, pattern in self._patterns.items():
-            self.milestones[name] += sum(bool(pattern.search(line)) for line in lines)
+    def read_log(self, lines: Sequence[str]) -> list[str]:
+        """Count the milestones in these lines, and return their names in order."""
+        names = [name for line in lines for name, pattern in self._patterns.items() if pattern.search(line)]
+        for name in names:
+            self.milestones[name] += 1
+        return names

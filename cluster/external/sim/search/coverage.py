@@ -6,6 +6,7 @@ from collections import Counter
 
 import msgspec
 
+from cluster.external.sim.explore.episodes import list_trigger_kinds
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.search.totals import ProgramTotals
@@ -16,6 +17,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """Each table also has a 0 for whatever the search should have reached.
 
     Attributes:
+        triggers: For each milestone, the faults and actions of each kind that it has triggered.
         actions, failed_actions: The attempts that succeeded, and the others.
         risky_points: The crashes between two file operations, of which the first removes, renames or truncates.
         settings: The number of seeds with each workload and each value of a parameter, as "NAME=VALUE".
@@ -23,6 +25,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
 
     situations: dict[str, int]
     milestones: dict[str, int]
+    triggers: dict[str, dict[str, int]]
     faults: dict[str, int]
     actions: dict[str, int]
     failed_actions: dict[str, int]
@@ -42,6 +45,15 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
         tables = (self.milestones, self.actions, self.faults, self.settings)
         situations = [_display(name) for name, count in self.situations.items() if not count]
         return situations + [name for table in tables for name, count in table.items() if not count]
+
+    def group_missed_triggers(self) -> dict[tuple[str, ...], list[str]]:
+        """Return the milestones that were reached, by the kinds that they never triggered. () stands for all kinds."""
+        groups: dict[tuple[str, ...], list[str]] = {}
+        for milestone, counts in self.triggers.items():
+            missed = tuple(kind for kind, count in counts.items() if not count)
+            if missed and self.milestones.get(milestone):
+                groups.setdefault(missed if len(missed) < len(counts) else (), []).append(milestone)
+        return groups
 
 
 def _display(situation: str) -> str:
@@ -64,9 +76,11 @@ def measure_coverage(plan: SweepPlan, totals: ProgramTotals) -> Coverage | None:
     if target.is_application and not target.can_find_leader:
         impossible.add(Situation.FAILOVER)
     situations = [each for each in Situation if totals.situations[each] or each not in impossible]
+    kinds = list_trigger_kinds(plan.fault_kinds, target, exploration)
     return Coverage(
         situations={each.value: totals.situations[each] for each in situations},
         milestones=dict(totals.milestones),
+        triggers={name: {kind: totals.triggered[name, kind] for kind in kinds} for name in exploration.milestones},
         faults={kind: count for kind, count in counts.items() if kind not in target.actions},
         actions={kind: count for kind, count in counts.items() if kind in target.actions},
         failed_actions={name: failures.count for name, failures in totals.action_failures.copy().items()},

@@ -21,10 +21,10 @@ def list_faults(setup: ProgramSetup) -> list[ScriptLine]:
 
 
 def with_faults(setup: ProgramSetup, faults: Iterable[ScriptLine]) -> ProgramSetup:
-    """Replace the faults, and drop the crash points of those that are gone."""
+    """Replace the faults, and drop the crash points and triggers of those that are gone."""
     lines = sorted(faults, key=lambda line: line.at_us)
-    points = tuple(point for point in setup.crash_points if any(map(point.holds, lines)))
-    return replace(setup, faults=tuple(line.text for line in lines), crash_points=points)
+    holds = [each for each in setup.holds if any(map(each.holds, lines))]
+    return replace(setup.with_holds(holds), faults=tuple(line.text for line in lines))
 
 
 def find_end_us(setup: ProgramSetup, line: ScriptLine) -> Micros:
@@ -47,24 +47,23 @@ def start_at(setup: ProgramSetup, start_us: Micros) -> ProgramSetup:
     shift_us = 0 if setup.script else max(0, start_us // SECOND * SECOND)
     operations = (each for each in setup.operations if each.at_us >= shift_us)
     return replace(
-        setup,
+        setup.with_holds([replace(each, at_us=each.at_us - shift_us) for each in setup.holds]),
         operations=tuple(replace(each, at_us=each.at_us - shift_us) for each in operations),
         faults=tuple(replace(line, at_us=line.at_us - shift_us).text for line in list_faults(setup)),
-        crash_points=tuple(replace(each, at_us=each.at_us - shift_us) for each in setup.crash_points),
         duration_us=setup.duration_us - shift_us,
     )
 
 
 def close_gaps(setup: ProgramSetup, gap_max_us: Micros) -> ProgramSetup:
     """Move faults earlier, so that no period without a fault is longer than this. Operations would not move."""
-    lines, points, shift_us, busy_us = [], [], 0, 0
+    lines, holds, shift_us, busy_us = [], [], 0, 0
     for line in list_faults(setup):
         shift_us += max(0, line.at_us - busy_us - gap_max_us)
         busy_us = max(busy_us, find_end_us(setup, line))
         lines.append(replace(line, at_us=line.at_us - shift_us))
-        points += [replace(each, at_us=lines[-1].at_us) for each in setup.crash_points if each.holds(line)]
+        holds += [replace(each, at_us=lines[-1].at_us) for each in setup.holds if each.holds(line)]
     duration_us = min(setup.duration_us, busy_us + gap_max_us) - shift_us
-    return with_faults(replace(setup, crash_points=tuple(points), duration_us=duration_us), lines)
+    return with_faults(replace(setup.with_holds(holds), duration_us=duration_us), lines)
 
 
 def rotate_partition(setup: ProgramSetup) -> Iterator[ProgramSetup]:
@@ -83,11 +82,7 @@ def tidy_faults(setup: ProgramSetup, *, rounds: bool) -> ProgramSetup:
     fixed_us = [each.at_us for each in setup.operations] + [setup.duration_us]
     for line in list_faults(setup):
         is_aimed = isinstance(line.command, model.Aimable) and line.command.after  # its time is only the earliest
-        if (
-            not isinstance(line.command, model.Fault)
-            or is_aimed
-            or any(each.holds(line) for each in setup.crash_points)
-        ):
+        if not isinstance(line.command, model.Fault) or is_aimed or any(each.holds(line) for each in setup.holds):
             lines.append(line)
             continue
         for_us = line.command.for_us

@@ -97,7 +97,7 @@ class ServerFleet:
         self._drivers = [each for each in self._members.values() if each.server.is_driver]
         # For their first start.
         self._waiting = [node for node, each in self._members.items() if not each.server.is_driver]
-        can_lose_power = "power" in (*list_verbs(setup), *setup.strike_kinds, *setup.point_kinds)
+        can_lose_power = "power" in (*list_verbs(setup), *setup.strike_kinds, *setup.point_kinds, *setup.trigger_kinds)
         self.machines = {
             node: Machine(node, setup, engine.sandbox.root / node, self._clock, can_lose_power)
             for node in self._members

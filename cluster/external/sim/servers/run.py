@@ -35,6 +35,7 @@ from cluster.external.sim.servers.requests import RequestStriker
 from cluster.external.sim.servers.sandbox import Sandbox
 from cluster.external.sim.servers.stated_roles import StatedRoles
 from cluster.external.sim.servers.strikes import ServerStriker
+from cluster.external.sim.servers.triggers import MilestoneStriker
 from cluster.external.sim.servers.vacuity import explain_no_election, suggest_next_step
 from cluster.external.sim.servers.wires import PacketLog
 from cluster.external.sim.setup import parse_lines
@@ -102,6 +103,7 @@ class ServerRun(Run):
                 self._requests = RequestStriker(
                     setup, file, self._nodes, self._commands, self.clock, self._points.may_strike, self._listener
                 )
+                self._triggers = MilestoneStriker(setup, self._nodes, self._commands, loop, self._listener)
                 self._commands.striker.find_leader = self._find_leader
                 self._roles = StatedRoles(engine.states.tracker)
                 if not probed:
@@ -133,13 +135,15 @@ class ServerRun(Run):
             notes["common error"] = engine.common_error
         pacer = self._commands.striker.pacer
         resolved = self._points.resolve_setup(self._requests.resolve_setup(outcome.setup))
+        resolved = self._triggers.resolve_setup(resolved)
         outcome = replace(
             outcome,
             setup=replace(resolved, operations=outcome.started) if setup.duration_max_us else resolved,
             failovers=len(pacer.failovers_us),
             extensions=pacer.list_extensions(),
             risky_points=self._points.count_strikes(),
-            fault_points=self._points.fault_points,
+            fault_points=self._points.fault_points | self._triggers.fault_points,
+            triggered=dict(self._triggers.counts),
             situations={
                 **outcome.situations,
                 Situation.FILE_CRASH: self._points.file_crash_count,
@@ -190,12 +194,14 @@ class ServerRun(Run):
         striker.pacer.startup_us = self.clock.lab_us
         self._points.begin()
         self._requests.begin()
+        self._triggers.begin()
         self._nodes.start_drivers()
         super()._run_workload()
         while not self._is_history_violated() and striker.extend_run(self._elapsed_us):
             self._ended_us = striker.pacer.end_us  # in case the run is stopped
             self._run_until(self._is_history_violated, self._began_us + self._ended_us)
             self._ended_us = self._elapsed_us
+        self._triggers.stop()
         self._points.stop()
         self._requests.stop(self._checkers.idle_faults)
 
@@ -376,7 +382,8 @@ class ServerRun(Run):
             turn = replace(turn, missing=())
         if turn.stderr:
             if is_server and self._began_us:  # every run has the lines of the first start
-                self._reach.read_log(turn.stderr)
+                for milestone in self._reach.read_log(turn.stderr):
+                    self._triggers.visit(node, milestone)
             for line in turn.stderr:
                 self._engine.cluster.read_log_line(node, line)
             turn = replace(

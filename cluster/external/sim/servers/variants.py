@@ -48,6 +48,7 @@ def read_exploration(file: ServerFile, *, varies_workload: bool, varies_servers:
         actions=tuple(name for name, each in file.actions.items() if each.effect != "damage" and name not in undos),
         costly_actions=file.explore.costly_actions,
         member_actions=tuple(name for name, each in file.actions.items() if each.effect in ("retire", "rejoin")),
+        milestones=tuple(file.explore.milestones),
     )
 
 
