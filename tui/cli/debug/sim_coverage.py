@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Sequence
 
 from cluster.external.sim.plan import SweepPlan
-from cluster.external.sim.search.coverage import measure_coverage
+from cluster.external.sim.search.coverage import Coverage, measure_coverage
 from cluster.external.sim.search.report import ProgramReport
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.text.phrases import format_count
@@ -31,8 +31,23 @@ def coverage_rows(report: ProgramReport) -> list[Row]:
         *list_rows("reached", wrap_items(coverage.list_reached(), _ROW_WIDTH)),
         *list_rows("actions", wrap_items([*actions[:-1], *(f"{each} succeeded" for each in actions[-1:])], _ROW_WIDTH)),
         *list_rows("never", missed),
+        *list_rows("triggers", _describe_triggers(coverage)),
         *([("continue", f"with --seeds {first}..{first + _MORE_SEEDS}")] if is_unfinished else []),
     ]
+
+
+def _describe_triggers(coverage: Coverage) -> list[str]:
+    """Count the pairs, and name the missing ones. A milestone that was never reached is already in the `never` row."""
+    counts = [count for kinds in coverage.triggers.values() for count in kinds.values()]
+    if not counts:
+        return []
+    groups = coverage.group_missed_triggers()
+    share = f"{sum(map(bool, counts)):,} of {format_count(len(counts), 'pair')} of a milestone and a fault or action"
+    lines = [f"{share}; not yet:" if groups else share]
+    for kinds, (*names, last) in groups.items():
+        first, *others = kinds or ["any"]
+        lines += wrap_items([*names, f"{last}: {first}", *others], _ROW_WIDTH, indent="  ")
+    return lines
 
 
 def describe_coverage(plan: SweepPlan, totals: ProgramTotals, elapsed_s: float) -> str:
@@ -45,7 +60,8 @@ def describe_coverage(plan: SweepPlan, totals: ProgramTotals, elapsed_s: float) 
     return pages[int(elapsed_s / _PAGE_S) % len(pages)].removesuffix(",")
 
 
-def wrap_items(items: Sequence[str], width: int) -> list[str]:
+def wrap_items(items: Sequence[str], width: int, indent: str = "") -> list[str]:
     """Join the items with commas, and keep each on one line."""
     text = ", ".join(item.replace(" ", "\0") for item in items)
-    return [line.replace("\0", " ") for line in textwrap.wrap(text, width, break_on_hyphens=False)]
+    lines = textwrap.wrap(text, width, subsequent_indent=indent, break_on_hyphens=False)
+    return [line.replace("\0", " ") for line in lines]

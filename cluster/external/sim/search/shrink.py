@@ -265,7 +265,7 @@ class Shrinker:
 
 
 def _size(setup: ProgramSetup) -> tuple[int, int, Micros]:
-    conditions = setup.stalls_threads + bool(setup.options.latency_us) + len(setup.crash_points)
+    conditions = setup.stalls_threads + bool(setup.options.latency_us) + len(setup.holds)
     return len(setup.faults), len(setup.operations) + conditions, setup.duration_us
 
 
@@ -344,10 +344,10 @@ def _remove_faults(search: Shrinker) -> None:
 
 
 def _remove_points(search: Shrinker) -> None:
-    """Try a plain crash in place of each one at a crash point: some time before the point, or else after it."""
-    for point in search.setup.crash_points:
+    """Try a plain fault in place of each one at a crash point or milestone: some time before that, or else after it."""
+    for point in search.setup.holds:
         setup = search.setup
-        guesses = [replace(setup, crash_points=tuple(each for each in setup.crash_points if each != point))]
+        guesses = [setup.with_holds([each for each in setup.holds if each != point])]
         later = (line for line in search.best.injected if line.at_us >= point.at_us)
         if struck := next((line for line in later if point.holds(replace(line, at_us=point.at_us))), None):
             plain = replace(struck, at_us=struck.at_us + _PAST_POINT_US)

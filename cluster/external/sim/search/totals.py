@@ -145,6 +145,7 @@ class ProgramTotals(BaseTotals):
     extensions: Counter[Extension] = msgspec.field(default_factory=Counter)
     situations: Counter[Situation] = msgspec.field(default_factory=Counter)
     milestones: Counter[str] = msgspec.field(default_factory=Counter)
+    triggered: Counter[tuple[str, str]] = msgspec.field(default_factory=Counter)
     action_failures: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
     settings: Counter[str] = msgspec.field(default_factory=Counter)
     risky_points: Counter[str] = msgspec.field(default_factory=Counter)
@@ -259,6 +260,7 @@ class ProgramTotals(BaseTotals):
         self.next_seed = setup.seed + 1
         self.situations.update(outcome.situations)
         self.milestones.update(outcome.milestones)
+        self.triggered.update(outcome.triggered)
         self.risky_points.update(outcome.risky_points)
         self.settings.update(setup.list_settings())
         for name, reasons in outcome.action_failures.items():
