@@ -66,10 +66,12 @@ _EXPLORED_DURATIONS_S = (10, 10, 10, 15, 15, 30)
 _EXPLORED_RATES = (10, 20, 40, 40, 100)
 _EXPLORED_OPERATIONS_MAX = 1_000  # a long and busy run would take the time of ten others
 _KIND_CHANCE = 0.5  # every mix is as likely, because one kind can keep another from finding its bug
+_COSTLY_ACTION_CHANCE = 0.75  # in a file with milestones, of which the rarest usually need such an action
 _MEMBER_ACTION_CHANCE = 0.15  # they need long calm stretches, which leave little time for anything else
 _EPISODE_SHARES = {LabKind.SERVERS: 0.8, LabKind.MESSAGE_NODES: 0.3}  # strikes at messages already overlap
 _POINT_SHARE = 0.6  # of those seeds; a server that always crashes in a rare step never shows what follows it
 _TRIGGER_SHARE = 0.7  # of those seeds, for the same reason
+_CALM_SHARE = 0.8  # of those seeds; a strike often keeps a costly action from running, and so from its milestones
 _BACKGROUND_SHARE = 0.3  # of those seeds; loss, clock faults and disk errors mostly slow the search
 
 
@@ -251,6 +253,8 @@ def _choose_explored_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
 def _choose_kinds(plan: SweepPlan, exploration: Exploration, rng: SeededRng) -> tuple[str, ...]:
     """Return some of the plan's faults and actions, with an outage among them if possible."""
     chances = dict.fromkeys(exploration.member_actions, _MEMBER_ACTION_CHANCE if len(plan.nodes) > 1 else 0)
+    if exploration.milestones:
+        chances = dict.fromkeys(exploration.costly_actions, _COSTLY_ACTION_CHANCE) | chances
     chances["partition"] = _PARTITION_CHANCE
     possible = {*_list_possible(plan.fault_kinds, plan.nodes), *kind_of(plan.options.servers).actions}
     offered = [kind for kind in plan.fault_kinds if kind in possible]
@@ -265,7 +269,8 @@ def _choose_episode_setup(plan: SweepPlan, exploration: Exploration, seed: int) 
     wait_us = _find_service_timeout_us(plan) if plan.is_adaptive else 0
     horizon_us = min(plan.duration_us + wait_us, _find_horizon_us(plan))
     setup = choose_setup(replace(plan, fault_kinds=(), is_adaptive=False, duration_us=horizon_us), seed)
-    timed = EpisodePlanner(plan.fault_kinds, plan.nodes, target, exploration, rng).plan(horizon_us // MS)
+    planner = EpisodePlanner(plan.fault_kinds, plan.nodes, target, exploration, rng)
+    timed = planner.plan(horizon_us // MS)
     if rng.chance(_BACKGROUND_SHARE) or not timed:
         others = tuple(kind for kind in plan.fault_kinds if kind not in (*OUTAGE_KINDS, *target.actions))
         timed += _time_faults(replace(plan, fault_kinds=others), rng)
@@ -277,6 +282,7 @@ def _choose_episode_setup(plan: SweepPlan, exploration: Exploration, seed: int) 
         faults=tuple(_format_faults([each for each in timed if each[0] * MS < horizon_us])),
         point_kinds=plan.fault_kinds if target.servers and rng.chance(_POINT_SHARE) else (),
         trigger_kinds=list_trigger_kinds(plan.fault_kinds, target, exploration) if rng.chance(_TRIGGER_SHARE) else (),
+        strikes_from_us=planner.costly_end_ms * MS if exploration.milestones and rng.chance(_CALM_SHARE) else 0,
     )
 
 

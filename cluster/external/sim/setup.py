@@ -172,6 +172,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         is_explored: Whether `--explore` chose it. Its faults can interrupt its actions, which may therefore fail.
         point_kinds: Like `strike_kinds`, for crash points that can overlap other faults and actions.
         trigger_kinds: Like `strike_kinds`, for the faults and actions that milestones can trigger.
+        strikes_from_us: Until then, `point_kinds` and `trigger_kinds` have no effect.
         params: The values that `--explore` chose for parameters of the server file.
     """
 
@@ -203,6 +204,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     is_explored: bool = False
     point_kinds: tuple[str, ...] = ()
     trigger_kinds: tuple[str, ...] = ()
+    strikes_from_us: Micros = 0
     triggers: tuple[Trigger, ...] = ()
     params: dict[str, str] = {}
 

@@ -41,7 +41,11 @@ def list_trigger_kinds(kinds: Sequence[str], target: TargetKind, exploration: Ex
 
 
 class EpisodePlanner:
-    """`kinds` has the seed's kinds of fault and its actions."""
+    """`kinds` has the seed's kinds of fault and its actions.
+
+    Attributes:
+        costly_end_ms: When the last outage ends in which a server misses a costly action, or 0.
+    """
 
     def __init__(
         self,
@@ -65,6 +69,7 @@ class EpisodePlanner:
         self._actions = [name for name in actions if name not in self._costly]
         self._member_actions = exploration.member_actions
         self._timed: list[tuple[int, str]] = []
+        self.costly_end_ms = 0
 
     def plan(self, horizon_ms: int) -> list[tuple[int, str]]:
         """Return the commands with their times in ms, in any order."""
@@ -103,6 +108,8 @@ class EpisodePlanner:
         if name:
             self._add_action(at_ms + _ELECTION_MS, name, absent=victim)
             length_ms += _ELECTION_MS
+        if is_costly:
+            self.costly_end_ms = at_ms + length_ms
         if self._outages:
             self._add_fault(at_ms, rng.choice(self._outages), victim, length_ms)
         return self._add_aftershocks(victim, at_ms + length_ms)

@@ -319,7 +319,7 @@ class PointStriker:
 
     def may_strike(self, node: NodeId) -> bool:
         if self._setup.point_kinds:
-            return self._commands.striker.allows_other_strike
+            return self._commands.striker.allows_other_strike and self._now_us >= self._setup.strikes_from_us
         verbs = {display_command(fault.command.verb) for fault in self._commands.faults.table.active()}
         return (
             self._commands.striker.allows_other_strike

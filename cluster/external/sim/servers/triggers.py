@@ -89,7 +89,7 @@ class MilestoneStriker:
         if self._chosen:
             lines = sorted([*parse_lines(setup, setup.faults), *self._chosen.values()], key=lambda line: line.at_us)
             setup = replace(setup, faults=tuple(line.text for line in lines))
-        return replace(setup, trigger_kinds=(), triggers=(*self._planned, *self._chosen))
+        return replace(setup, trigger_kinds=(), strikes_from_us=0, triggers=(*self._planned, *self._chosen))
 
     @property
     def _now_us(self) -> Micros:
@@ -116,7 +116,8 @@ class MilestoneStriker:
             return False
         strikes = sum(each.milestone == milestone for each in self._chosen)
         chance = _STRIKE_CHANCE * min(1, gap_us / _RARE_GAP_US) / (1 + strikes)
-        return self._commands.striker.allows_other_strike and self._rng.chance(chance)
+        is_allowed = self._commands.striker.allows_other_strike and self._now_us >= self._setup.strikes_from_us
+        return is_allowed and self._rng.chance(chance)
 
     def _plan_strike(self, node: NodeId, milestone: str, at_us: Micros) -> None:
         rng, target = self._rng, self._target
