@@ -337,9 +337,10 @@ class MilestoneReached(msgspec.Struct, frozen=True, array_like=True, tag="milest
     fault: int = 0
     delay_us: Micros = 0
 
-    def describe_moment(self) -> str:
+    def describe_moment(self, targets: tuple[NodeId, ...]) -> str:
+        """Return when the fault struck its `targets`."""
         delay = f"{self.delay_us // MS} ms" if self.delay_us >= MS else "right"
-        return f"{delay} after '{self.name}' on {self.node}"
+        return f"{delay} after '{self.name}'" + ("" if targets == (self.node,) else f" on {self.node}")
 
 
 class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):

@@ -71,7 +71,7 @@ _MEMBER_ACTION_CHANCE = 0.15  # they need long calm stretches, which leave littl
 _EPISODE_SHARES = {LabKind.SERVERS: 0.8, LabKind.MESSAGE_NODES: 0.3}  # strikes at messages already overlap
 _POINT_SHARE = 0.6  # of those seeds; a server that always crashes in a rare step never shows what follows it
 _TRIGGER_SHARE = 0.7  # of those seeds, for the same reason
-_CALM_SHARE = 0.8  # of those seeds; a strike often keeps a costly action from running, and so from its milestones
+_CATCH_UP_US: Micros = 3 * SECOND  # enough to reconnect and to transfer a snapshot
 _BACKGROUND_SHARE = 0.3  # of those seeds; loss, clock faults and disk errors mostly slow the search
 
 
@@ -282,8 +282,13 @@ def _choose_episode_setup(plan: SweepPlan, exploration: Exploration, seed: int) 
         faults=tuple(_format_faults([each for each in timed if each[0] * MS < horizon_us])),
         point_kinds=plan.fault_kinds if target.servers and rng.chance(_POINT_SHARE) else (),
         trigger_kinds=list_trigger_kinds(plan.fault_kinds, target, exploration) if rng.chance(_TRIGGER_SHARE) else (),
-        strikes_from_us=planner.costly_end_ms * MS if exploration.milestones and rng.chance(_CALM_SHARE) else 0,
+        strikes_from_us=_choose_calm_us(planner.costly_end_ms * MS, rng) if exploration.milestones else 0,
     )
+
+
+def _choose_calm_us(costly_end_us: Micros, rng: SeededRng) -> Micros:
+    """Return how long strikes wait. They often keep a costly action from running, or a server from catching up on it."""
+    return costly_end_us and rng.choice((0, *[costly_end_us, costly_end_us + _CATCH_UP_US] * 2))
 
 
 def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:

@@ -122,10 +122,10 @@ class Context:
             text = f"{text} runs" if verb == "action" else f"fault: {text}"
         end = self._ends.get(began.id)
         duration_us = lab_duration_us(self.view, began.at_us, end.at_us) if end else 0
-        if duration_us >= MS and began.kind not in _KILLING_VERBS:
+        if is_timed := duration_us >= MS and began.kind not in _KILLING_VERBS:
             text += f" for {format_duration(duration_us)}"
         if trigger := self._triggers.get(began.id):
-            text += f", {trigger.describe_moment()}"
+            text += f"{',' * is_timed} {trigger.describe_moment(began.targets)}"
         if end and end.reason == "failed":
             text += ", and fails"
         stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-response") else ()

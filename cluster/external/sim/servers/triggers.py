@@ -151,6 +151,6 @@ class MilestoneStriker:
             return
         if fault_id := self._commands.inject_strike(replace(line, at_us=self._now_us)):
             self._report(replace(event, fault=fault_id))
-            self.fault_points[fault_id] = event.describe_moment()
+            self.fault_points[fault_id] = event.describe_moment(line.command.target_expressions()[0])
             kind = line.command.name if isinstance(line.command, model.Action) else line.command.verb
             self.counts[event.name, "partition" if kind == "isolate" else kind] += 1

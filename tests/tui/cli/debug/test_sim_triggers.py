@@ -75,7 +75,7 @@ def test_a_crash_at_a_milestone_is_found_repeated_and_told(sim):
 
     replay = ("--repro", failure["repro"], "pair.toml")
     assert sim(*replay, "--json")["replay"]["same"]
-    assert "giver is killed, right after 'handover' on giver ← without this, the check passes" in sim(*replay)
+    assert "giver is killed right after 'handover' ← without this, the check passes" in sim(*replay)
 
     # The unshrunk repro has the seed's strikes as lines, and must give the run in which they were chosen.
     again = sim(*EXPLORE, "--faults", "crash", "--seeds", str(failure["seed"]), "--no-shrink", "--out", "b", "--json")
