@@ -287,7 +287,7 @@ def _choose_episode_setup(plan: SweepPlan, exploration: Exploration, seed: int) 
 
 
 def _choose_calm_us(costly_end_us: Micros, rng: SeededRng) -> Micros:
-    """Return how long strikes wait. They often keep a costly action from running, or a server from catching up on it."""
+    """Return how long strikes wait. They often keep a costly action from running, or a server from catching up."""
     return costly_end_us and rng.choice((0, *[costly_end_us, costly_end_us + _CATCH_UP_US] * 2))
 
 
