@@ -33,8 +33,19 @@ _ROUTINE_GAPS_MS: Final = (400, 1_500)
 _HEALTHY_MS: Final = 6_000  # many systems change their members only after some seconds of health
 
 
+def list_trigger_kinds(kinds: Sequence[str], target: TargetKind, exploration: Exploration) -> tuple[str, ...]:
+    """Return those of `kinds` that a milestone can trigger: the outages, and the actions that can run at any time."""
+    unsuitable = (*exploration.costly_actions, *exploration.member_actions)
+    suitable = (*OUTAGE_KINDS, *(name for name in target.actions if name not in unsuitable))
+    return tuple(kind for kind in target.omit_undos(kinds) if kind in suitable and exploration.milestones)
+
+
 class EpisodePlanner:
-    """`kinds` has the seed's kinds of fault and its actions."""
+    """`kinds` has the seed's kinds of fault and its actions.
+
+    Attributes:
+        costly_end_ms: When the last outage ends in which a server misses a costly action, or 0.
+    """
 
     def __init__(
         self,
@@ -58,6 +69,7 @@ class EpisodePlanner:
         self._actions = [name for name in actions if name not in self._costly]
         self._member_actions = exploration.member_actions
         self._timed: list[tuple[int, str]] = []
+        self.costly_end_ms = 0
 
     def plan(self, horizon_ms: int) -> list[tuple[int, str]]:
         """Return the commands with their times in ms, in any order."""
@@ -96,6 +108,8 @@ class EpisodePlanner:
         if name:
             self._add_action(at_ms + _ELECTION_MS, name, absent=victim)
             length_ms += _ELECTION_MS
+        if is_costly:
+            self.costly_end_ms = at_ms + length_ms
         if self._outages:
             self._add_fault(at_ms, rng.choice(self._outages), victim, length_ms)
         return self._add_aftershocks(victim, at_ms + length_ms)
