@@ -38,6 +38,17 @@ def build_request(port: int, path: str, body: bytes | None = None, host: str = L
     return f"{head}Content-Length: {len(body)}\r\n\r\n".encode() + body
 
 
+def build_stream_request(port: int, path: str, host: str) -> bytes:
+    """Return the head of a POST request whose body follows in chunks, while the response is being read."""
+    # If it may reuse the connection, Go's server waits for the end of the body before it responds.
+    fields = "Content-Type: application/json\r\nTransfer-Encoding: chunked\r\nConnection: close"
+    return f"POST {path} HTTP/1.1\r\nHost: {format_address(host, port)}\r\n{fields}\r\n\r\n".encode()
+
+
+def build_chunk(data: bytes) -> bytes:
+    return b"%x\r\n%b\r\n" % (len(data), data)
+
+
 async def read_response(reader: asyncio.StreamReader, bytes_max: int) -> Response:
     """Read one response, and truncate its body to `bytes_max`. Raise `OSError` if it is incomplete or not HTTP."""
     with _translate_errors():

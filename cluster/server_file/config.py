@@ -47,6 +47,7 @@ from cluster.server_file.tables import CheckTable, FileTable, MembersTable, Read
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_limits import SERVER_PORTS_MAX, SERVERS_MAX
 from cluster.text.patterns import compile_pattern
+from cluster.text.phrases import join_words
 from cluster.text.schema import SchemaCheck
 
 NO_WORKLOAD: Final = "none"
@@ -190,9 +191,9 @@ def check_workload(file: ServerFile, workload: str) -> None:
     for server in file.servers:
         if not server.client or server.client.kind == "adapter":
             continue
-        supported = ("lin-kv", "watch") if server.client.kind == "etcd" else ("lin-kv",)
+        supported = ("lin-kv", "watch", "mvcc") if server.client.kind == "etcd" else ("lin-kv",)
         if workload not in (*supported, NO_WORKLOAD):
-            names = " and ".join(supported)
+            names = join_words(supported)
             reason = f"the {server.client.kind}:// client supports only {names}; {workload} needs an adapter program"
             raise ServerFileError(file.path, f"server.{server.group}.client", reason)
 

@@ -50,6 +50,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         completed_at: The position of an `ok` or `fail` completion, otherwise `NEVER`.
         completion_line: Like `line`, for the completion; 0 if there is none.
         keeps_positions: Whether a Kafka `assign` keeps the client's position in the keys that stay assigned.
+        has_true_clocks: Whether the servers' clocks kept pace with the history's, as far as is known.
     """
 
     process: str
@@ -66,6 +67,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
     completion_line: int = 0
     completed_ns: int | None = None
     keeps_positions: bool = False
+    has_true_clocks: bool = True
 
 
 class History:

@@ -155,6 +155,9 @@ def detect_workload(operations: Sequence[Operation]) -> str:
     f = next(operation.f for operation in operations if operation.f in _NON_REGISTER_OPERATION_NAMES)
     if f == "txn":
         return "txn-list-append" if _is_list_append(operations) else "txn-rw-register"
+    if f in WORKLOADS["watch"].functions:
+        extra = set(WORKLOADS["mvcc"].functions) - set(WORKLOADS["watch"].functions)
+        return "mvcc" if any(operation.f in extra for operation in operations) else "watch"
     if f != "add":
         return next(name for name, workload in WORKLOADS.items() if f in workload.functions)
     if has_keys(operations):

@@ -8,6 +8,7 @@ To add a workload, follow the docstring of `cluster.external.workloads`.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -18,6 +19,7 @@ from cluster.check.workloads.counters import check_counter, check_grow_only_coun
 from cluster.check.workloads.echo import check_echo
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.independent import check_each_key
+from cluster.check.workloads.mvcc import RESULT_SHAPES, check_mvcc
 from cluster.check.workloads.offsets import LOG_FUNCTIONS, check_logs
 from cluster.check.workloads.result import Reason, Result
 from cluster.check.workloads.sets import check_set
@@ -26,15 +28,21 @@ from cluster.check.workloads.unique_ids import check_unique_ids
 from cluster.check.workloads.watches import check_watches
 from cluster.telemetry.verdict import Verdict
 
+_RARE_ATTEMPTS_MIN = 20  # faults hardly make so many fail in a row
+
 # Takes the history and the names of the consistency models.
 Checker = Callable[[Sequence[Operation], Sequence[str]], Result]
 
 
 class Workload(NamedTuple):
-    """The names of the operations that a workload allows (`functions`), such as "add", and its checker."""
+    """The names of the operations that a workload allows (`functions`), such as "add", and its checker.
+
+    A run can have so few of the `rare` operations that all of them meet a fault.
+    """
 
     functions: tuple[str, ...]
     check: Checker
+    rare: tuple[str, ...] = ()
 
 
 def _without_models(check: Callable[[Sequence[Operation]], Result]) -> Checker:
@@ -46,6 +54,7 @@ def _key_by_key(check: Callable[[Sequence[Operation]], Result]) -> Checker:
     return lambda operations, _models: check_each_key(check, operations)
 
 
+_WATCH_FUNCTIONS = ("change", "list", "watch")
 WORKLOADS = {
     "echo": Workload(("echo",), _without_models(check_echo)),
     "unique-ids": Workload(("generate",), _without_models(check_unique_ids)),
@@ -56,7 +65,8 @@ WORKLOADS = {
     "kafka": Workload(LOG_FUNCTIONS, _without_models(check_logs)),
     "txn-list-append": Workload(("txn",), check_list_append),
     "txn-rw-register": Workload(("txn",), check_rw_register),
-    "watch": Workload(("change", "list", "watch"), _without_models(check_watches)),
+    "watch": Workload(_WATCH_FUNCTIONS, _without_models(check_watches)),
+    "mvcc": Workload((*_WATCH_FUNCTIONS, *RESULT_SHAPES), _without_models(check_mvcc), rare=tuple(RESULT_SHAPES)),
 }
 
 
@@ -74,13 +84,14 @@ def check_workload(name: str, operations: Sequence[Operation], consistency: Sequ
                 f"workload {name} does not support operation {operation.f[:40]!r} "
                 f"(supported: {', '.join(workload.functions)})",
             )
-    return _require_successes(workload.check(operations, consistency), operations)
+    return _require_successes(workload.check(operations, consistency), operations, workload.rare)
 
 
-def _require_successes(result: Result, operations: Sequence[Operation]) -> Result:
+def _require_successes(result: Result, operations: Sequence[Operation], rare: Sequence[str]) -> Result:
     """Make the verdict vacuous unless every operation type succeeded once, as Jepsen's `stats` checker requires."""
     succeeded = {operation.f for operation in operations if operation.outcome == "ok"}
-    completed = {operation.f for operation in operations if operation.completion_line}
+    attempts = Counter(operation.f for operation in operations if operation.completion_line)
+    completed = {f for f, count in attempts.items() if f not in rare or count >= _RARE_ATTEMPTS_MIN}
     # Kafka's `crash` only replaces the client, and always ends as `info`.
     result = replace(result, never_succeeded=tuple(sorted(completed - succeeded - {"crash"})))
     if result.verdict is Verdict.VIOLATION or (succeeded and not result.never_succeeded):

@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.log_records import parse_poll_results
+from cluster.check.workloads.mvcc import describe_mvcc_operation
 from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result
 from cluster.check.workloads.txn.summaries import TRANSACTION_TEMPLATES
 from cluster.check.workloads.values import format_excerpt, format_value, identify, is_array, value_of
-from cluster.check.workloads.watches import describe_watch_operation
 from cluster.telemetry.verdict import Verdict
 
 _DEPENDENCIES_SHOWN_MAX = 12
@@ -171,7 +171,7 @@ def _describe_action(operation: Operation, anomaly: Anomaly) -> str:
         keys = [anomaly.details.get("key"), *(dependency.key for dependency in anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX])]
         action = _describe_steps(value, keys, is_cited)
     elif "revision" in anomaly.details:
-        action = describe_watch_operation(operation, anomaly.details)
+        action = describe_mvcc_operation(operation, anomaly.details)
     else:
         final = "final " if operation.is_final else ""
         text = _shorten_poll(operation, anomaly) or format_excerpt(value, is_cited, _VALUE_CHARS_MAX)

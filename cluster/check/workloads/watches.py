@@ -17,7 +17,7 @@ part has an event in it. Unlike there, events share revisions, deletes are all a
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple, TypeVar
 
@@ -28,7 +28,7 @@ from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_res
 from cluster.check.workloads.values import malformed_value
 
 _T = TypeVar("_T")
-_TEMPLATES = {
+WATCH_TEMPLATES = {
     "unrequested-event": "revision {revision} changes key {key} in a way that no client requested",
     "inconsistent-revisions": "two responses disagree about the change at revision {revision}",
     "event-before-start": "a watch from revision {start} received revision {revision}",
@@ -64,19 +64,19 @@ class Delivery(msgspec.Struct):
 
 
 def check_watches(operations: Sequence[Operation]) -> Result:
-    return _WatchChecker(operations).check()
+    return WatchChecker(operations).check()
 
 
-def _parse(operation: Operation, value: Any, shape: type[_T]) -> _T:
+def parse_value(operation: Operation, value: Any, shape: type[_T]) -> _T:
     try:
         return msgspec.convert(value, shape)
     except msgspec.ValidationError as error:
-        raise malformed_value(operation.line, operation.f, value, f"a value of the watch workload ({error})") from None
+        raise malformed_value(operation.line, operation.f, value, f"a value of this workload ({error})") from None
 
 
-class _WatchChecker:
-    def __init__(self, operations: Sequence[Operation]) -> None:
-        self._log = AnomalyLog(_TEMPLATES)
+class WatchChecker:
+    def __init__(self, operations: Sequence[Operation], templates: Mapping[str, str] = WATCH_TEMPLATES) -> None:
+        self._log = AnomalyLog(templates)
         self._attempts: dict[tuple[str, int | str | None], Operation] = {}  # the first indefinite one, by key and value
         self._sources: dict[Event, Operation] = {}  # the first operation that shows each event, preferably its change
         self._listings: dict[Operation, Listing] = {}
@@ -86,19 +86,19 @@ class _WatchChecker:
                 for event in self._read_result(each):
                     self._sources.setdefault(event, each)
             elif each.f == "change" and each.outcome == "info":
-                for attempt in _parse(each, each.value, dict[str, int | None]).items():
+                for attempt in parse_value(each, each.value, dict[str, int | None]).items():
                     self._attempts.setdefault(attempt, each)
         self._events = sorted(self._sources, key=lambda event: event.revision)
         self._revisions = [event.revision for event in self._events]
 
     def _read_result(self, operation: Operation) -> list[Event]:
         if operation.f == "change":
-            return _parse(operation, operation.result, list[Event])
+            return parse_value(operation, operation.result, list[Event])
         if operation.f == "list":
-            self._listings[operation] = _parse(operation, operation.result, Listing)
+            self._listings[operation] = parse_value(operation, operation.result, Listing)
             return self._listings[operation].events
-        deliveries = self._streams.setdefault(_parse(operation, operation.value, _WatchRequest).stream, {})
-        deliveries[operation] = _parse(operation, operation.result, Delivery)
+        deliveries = self._streams.setdefault(parse_value(operation, operation.value, _WatchRequest).stream, {})
+        deliveries[operation] = parse_value(operation, operation.result, Delivery)
         return [event for batch in deliveries[operation].batches for event in batch]
 
     def check(self) -> Result:
@@ -110,7 +110,7 @@ class _WatchChecker:
             revision = self._check_stream(deliveries)
             if (last := next(reversed(deliveries))).is_final:
                 reached[last.node] = max(revision, reached.get(last.node, 0))
-        self._check_listings()
+        self._check_reads()
         return build_result(self._log.anomalies(), self._explain_incomplete(reached))
 
     def _explain_incomplete(self, reached: dict[str, int]) -> Reason | None:
@@ -166,18 +166,21 @@ class _WatchChecker:
                 break
         return previous
 
-    def _check_listings(self) -> None:
+    def _check_reads(self) -> None:
         latest: dict[str, Event] = {}
+        required: dict[str, Event] = {}  # the part of `latest` that no delete can have removed
         applied = 0
         for operation, listing in sorted(self._listings.items(), key=lambda item: item[1].revision):
             end = bisect_right(self._revisions, listing.revision)
-            latest |= {event.key: event for event in self._events[applied:end]}
+            for event in self._events[applied:end]:
+                latest[event.key] = required[event.key] = event
+                if event.value is None or (event.key, None) in self._attempts:
+                    del required[event.key]
             listed = {event.key: event for event in listing.events}
             applied = end
-            for key, event in latest.items():
-                may_be_absent = event.value is None or (key, None) in self._attempts
-                if listed.get(key) != event and (key in listed or not may_be_absent):
-                    self._add("stale-list", event, operation, current=listing.revision)
+            for key in required | listed:
+                if key in latest and listed.get(key) != latest[key]:
+                    self._add("stale-list", latest[key], operation, current=listing.revision)
 
     def _add(self, name: str, event: Event, *operations: Operation, **details: int) -> None:
         witness = sorted((self._sources[event], *operations), key=lambda each: each.invoked_at)
@@ -205,10 +208,14 @@ def describe_watch_operation(operation: Operation, details: dict[str, Any]) -> s
     else:
         action = f"watch {operation.value['stream']} from revision {operation.value.get('start') or result['start']}"
         events = [event for batch in result["batches"] for event in batch]
-    nearest = min(range(len(events)), key=lambda index: abs(events[index][0] - details["revision"]), default=0)
+    return f"{action}: {describe_events(events, details['revision'])}"
+
+
+def describe_events(events: Sequence[Any], near_revision: int) -> str:
+    nearest = min(range(len(events)), key=lambda index: abs(events[index][0] - near_revision), default=0)
     first = max(0, nearest - 2)
     shown = [
         f"delete {key} @{revision}" if value is None else f"put {key}={value} @{revision}"
         for revision, key, value in events[first : nearest + 4]
     ]
-    return f"{action}: {'… ' if first else ''}{', '.join(shown) or 'no events'}{' …' if events[nearest + 4 :] else ''}"
+    return f"{'… ' if first else ''}{', '.join(shown) or 'no events'}{' …' if events[nearest + 4 :] else ''}"

@@ -131,6 +131,7 @@ class UserNodeCheckers(Checkers):
         self._were_messages_manipulated = False
         self._has_nemesis_acted = False
         self._were_requests_blocked = False  # by something that Maelstrom cannot do
+        self._has_clock_fault = False
         self.idle_faults = IdleFaults(has_servers=bool(self._servers))
         self._missed_clients = MissedClients()
 
@@ -201,6 +202,7 @@ class UserNodeCheckers(Checkers):
                 self._outages.faults.setdefault(event.id, replace(event, at_us=began_us))
                 self._has_nemesis_acted |= event.by == NEMESIS
                 self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or not self._kind.has_messages
+                self._has_clock_fault |= event.kind in ("skew", "drift")
                 self._partitions.record_began(event)
             case FaultEnded() if event.id in self._active_fault_ids:
                 self._active_fault_ids.discard(event.id)
@@ -298,13 +300,18 @@ class UserNodeCheckers(Checkers):
     async def finish(self, notes: Sequence[str] = ()) -> None:
         """Run the final checks, and publish their statuses and the run's summary (`RunChecked`), with these `notes`."""
         self._is_finishing = True
-        result = await asyncio.to_thread(self._check.finish, were_requests_blocked=self._were_requests_blocked)
+        result = await asyncio.to_thread(self._finish_check)
         self._publish_result(result, notes)
+
+    def _finish_check(self) -> FinalResult:
+        # A freeze stops the history's clock, but not a server's.
+        has_true_clocks = not self._has_clock_fault and not self._clock.speed_changes
+        return self._check.finish(were_requests_blocked=self._were_requests_blocked, has_true_clocks=has_true_clocks)
 
     def finish_blocking(self) -> FinalResult:
         """Do the same as `finish` in this thread, and return the result of the history check."""
         self._is_finishing = True
-        result = self._check.finish(were_requests_blocked=self._were_requests_blocked)
+        result = self._finish_check()
         self._publish_result(result, ())
         return self._add_revision_witness(result)
 

@@ -45,11 +45,11 @@ class HistoryCheck(Protocol):
 
     def status(self) -> CheckStatus: ...
 
-    def finish(self, *, were_requests_blocked: bool = False) -> FinalResult:
+    def finish(self, *, were_requests_blocked: bool = False, has_true_clocks: bool = True) -> FinalResult:
         """Check the complete history. This can take many seconds.
 
         Set `were_requests_blocked` if even a correct node could not respond to every request, for example because it
-        was paused.
+        was paused. Clear `has_true_clocks` if a node's clock may have run ahead of the history's.
         """
         ...
 
@@ -96,21 +96,26 @@ class BatchCheck:
             return CheckStatus(UNKNOWN, 0, f"the history exceeds {limits}; use a lower --rate or a shorter run")
         return CheckStatus(UNKNOWN, 0, "checked at the end of the run")
 
-    def finish(self, *, were_requests_blocked: bool = False) -> FinalResult:
+    def finish(self, *, were_requests_blocked: bool = False, has_true_clocks: bool = True) -> FinalResult:
         if self._is_full:
             return FinalResult(self.status())
         count = len(self._history.operations)
+        for operation in self._history.operations:
+            operation.has_true_clocks = has_true_clocks
         try:
             result = check_workload(self.name, self._history.operations, self._consistency)
         except Malformed as error:
             return FinalResult(CheckStatus(UNKNOWN, 0, f"the checker cannot interpret a response: {error}"))
         summary = summarize_result(result)
         permitted = ", ".join(result.permitted)
+        notes = [f"found anomalies that the consistency model allows: {permitted}"] if permitted else []
+        if not has_true_clocks and any(each.f == "grant" for each in self._history.operations):
+            notes.append("the TTLs of leases were not checked, because of a clock fault or a freeze")
         checked = FinalResult(
             CheckStatus(OK, count, ""),
             metrics={name: float(value) for name, value in result.metrics.items()},
             warnings=tuple(map(summarize_anomaly, result.warnings)),
-            notes=(f"found anomalies that the consistency model allows: {permitted}",) if permitted else (),
+            notes=tuple(notes),
         )
         if result.verdict is Verdict.VIOLATION:
             witness, cited = self._build_witness(result.anomalies)

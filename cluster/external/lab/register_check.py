@@ -117,7 +117,7 @@ class RegisterCheck:
             return "no write succeeded"
         return "" if self._has_final_read else "no read followed the last write"
 
-    def finish(self, *, were_requests_blocked: bool = False) -> FinalResult:
+    def finish(self, *, were_requests_blocked: bool = False, has_true_clocks: bool = True) -> FinalResult:
         result = self._check_remaining_keys()
         for key, lines in (self._suspect | self._recent).items():
             self._find_refusals(key, lines)

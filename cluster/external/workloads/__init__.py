@@ -62,6 +62,7 @@ from cluster.external.workloads.base import Workload
 from cluster.external.workloads.counters import GrowOnlyCounter, PnCounter
 from cluster.external.workloads.kafka import Kafka
 from cluster.external.workloads.lin_kv import LinKv
+from cluster.external.workloads.mvcc import Mvcc
 from cluster.external.workloads.sets import Broadcast, GrowOnlySet
 from cluster.external.workloads.stateless import Echo, UniqueIds
 from cluster.external.workloads.transactions import ListAppend, RwRegister
@@ -79,4 +80,5 @@ WORKLOADS: dict[str, type[Workload]] = {
     "txn-list-append": ListAppend,
     "txn-rw-register": RwRegister,
     "watch": Watch,
+    "mvcc": Mvcc,
 }

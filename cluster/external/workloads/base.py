@@ -69,6 +69,9 @@ class Workload:
         """Return the request that each node must acknowledge after `init`, if any."""
         return None
 
+    def choose_features(self) -> None:
+        """Limit a simulated seed to some of the operations, so that a frequent bug cannot hide the others."""
+
     def next_operation(self, client: Client) -> Operation:
         raise NotImplementedError
 

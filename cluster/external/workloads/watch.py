@@ -19,7 +19,7 @@ from cluster.telemetry.specs import UserNodeOptions
 _DEFAULT_KEY_COUNT: Final = 4
 _DELETE_RATIO: Final = 0.4
 _NOW: Final = 0  # as a start revision
-_REWIND_MAX: Final = 30  # revisions; replaying every event on every stream would make the history quadratic
+REWIND_MAX: Final = 30  # revisions; replaying every event on every stream would make the history quadratic
 _RESULT_SHAPES: Final = {
     "change": (list[Event], "an array of [revision, key, value]"),
     "list": (Listing, 'an object with "revision" and "events"'),
@@ -40,6 +40,7 @@ class Watch(Workload):
     def __init__(self, options: UserNodeOptions, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._keys = [f"k{number}" for number in range(options.key_count or _DEFAULT_KEY_COUNT)]
+        self._delete_ratio = _DELETE_RATIO
         self._streams: list[_Stream] = []
         self._slots: dict[Client, int] = {}  # the index of each client's first stream
         self._final_streams: dict[NodeId, _Stream] = {}
@@ -73,12 +74,13 @@ class Watch(Workload):
 
     def _choose_start(self) -> int:
         resumed = self._streams[self._rng.randrange(len(self._streams))].position  # usually from another member
-        starts = [_NOW, resumed, max(1, self._newest - self._rng.randrange(_REWIND_MAX))]
-        if self._rng.randrange(max(1, self._newest - self._oldest)) < 10 * _REWIND_MAX:  # a long replay is rarer
+        starts = [_NOW, resumed, max(1, self._newest - self._rng.randrange(REWIND_MAX))]
+        if self._rng.randrange(max(1, self._newest - self._oldest)) < 10 * REWIND_MAX:  # a long replay is rarer
             starts.append(self._oldest)
         return starts[self._rng.randrange(len(starts))]
 
-    def _build_change(self, delete_ratio: float = _DELETE_RATIO) -> Operation:
+    def _build_change(self, *, may_delete: bool = True) -> Operation:
+        delete_ratio = self._delete_ratio if may_delete else 0
         self._last_value += 1
         keys = self._rng.sample(self._keys, min(len(self._keys), max(1, self._rng.randrange(4))))
         values = {key: None if self._rng.random() < delete_ratio else self._last_value for key in keys}
@@ -111,7 +113,7 @@ class Watch(Workload):
         yield _build_list()
         if client not in self._slots:
             self._final_streams[client.node] = self._streams[self._find_slot(client)] = _Stream(1)
-            yield self._build_change(delete_ratio=0)  # only a later event shows that a stream has missed the last one
+            yield self._build_change(may_delete=False)  # only a later event shows that a stream has missed the last one
         for slot in [slot for each, slot in self._slots.items() if each.node == client.node and each is not client]:
             yield from (self._build_watch(each) for each in (slot, slot + 1) if self._streams[each].number)
         yield self._build_watch(self._slots[client])
