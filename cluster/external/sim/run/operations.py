@@ -104,6 +104,7 @@ class PlannedGenerator(Generator):
         self._rngs = rngs
         self._admit = admit
         self._by_number = list(self._idle)
+        workload.choose_features()
 
     @property
     def next_due_us(self) -> Micros | None:
