@@ -127,6 +127,9 @@ class _MvccChecker(WatchChecker):
         super().__init__(list(originals), WATCH_TEMPLATES | _TEMPLATES)
         self._operations = operations
         self._originals = originals
+        self._compactions = [
+            each for each in operations if (each.f, each.outcome, each.result) == ("compact", "ok", None)
+        ]
         self._added = 0
 
     def _check_log(self) -> None:
@@ -183,6 +186,9 @@ class _MvccChecker(WatchChecker):
             )
             if bisect_left(self._revisions, following) > bisect_left(self._revisions, event.revision + 1):
                 name, details["last"] = "missed-revisions", following - 1
+            # A compaction that reached the event is the likely cause, so the witness shows it.
+            compactions = [each for each in self._compactions if each.completed_at < culprit.completed_at]
+            operations += tuple(each for each in compactions if each.value["revision"] >= event.revision)[:1]
         super()._add(name, event, *operations, **details)
 
 

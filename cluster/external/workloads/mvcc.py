@@ -18,11 +18,11 @@ from cluster.telemetry.specs import UserNodeOptions
 
 # The share of the simulated seeds that use each feature. A bug in deletes, transactions or progress can fail most seeds
 # that use them, and crowds are costly.
-_FEATURES: Final = {"compact": 0.7, "delete": 0.3, "transaction": 0.15, "progress": 0.15, "crowd": 0.3, "lease": 0.5}
+_FEATURES: Final = {"compact": 0.7, "delete": 0.3, "transaction": 0.15, "progress": 0.15, "crowd": 0.4, "lease": 0.5}
 # etcd queues 128 responses for a stream, and then blocks its watchers. A crowd fills that queue with one revision. A
 # slow reader would first have to fill megabytes of socket buffers.
-_CROWD: Final = 200
-_CROWD_CHANCE: Final = 0.1  # for each new stream
+_CROWD: Final = 256  # half of them find the queue full
+_CROWD_CHANCE: Final = 0.3  # for each new stream
 _NEAR: Final = 8  # revisions; most mistakes are at the edges of the history, and a crowd multiplies its replay
 _TTLS_S: Final = (2, 4)  # etcd's minimum, and longer than an election
 _LEASES_IN_USE: Final = 3  # the older ones are left to expire
