@@ -26,6 +26,8 @@ LEASE_TEMPLATES: Final = {
     "split-lease": "the keys of lease {lease} were deleted in different revisions, {first} and {revision}",
 }
 _CLOCK_ERROR_S: Final = 0.1  # far more than two working clocks diverge during a TTL
+# A leader that was paused can renew a lease before it learns of its successor, whose own TTL began a little earlier.
+_RENEWED_SHARE: Final = 0.5
 
 
 class _Sighting(NamedTuple):
@@ -131,7 +133,7 @@ class LeaseChecker:
             if each.invoked_ns is None or end.completed_ns is None or not end.has_true_clocks:
                 continue
             elapsed_s = (end.completed_ns - each.invoked_ns) / 1e9  # the longest that the lease can have lasted
-            if elapsed_s < each.result - _CLOCK_ERROR_S:
+            if elapsed_s < each.result * (1 if each.f == "grant" else _RENEWED_SHARE) - _CLOCK_ERROR_S:
                 name = "early-expiry" if each.f == "grant" else "lost-renewal"
                 details = {"elapsed": round(elapsed_s, 1), "ttl": each.result, "revision": revision}
                 self._log.add(name, each, end, lease=number, **details)
