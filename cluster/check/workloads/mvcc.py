@@ -238,7 +238,7 @@ def describe_mvcc_operation(operation: Operation, details: dict[str, Any]) -> st
     if isinstance(result, str):
         return f"{action}: {_REFUSAL_TEXTS[result]}"
     if operation.f == "read_at":
-        return f"{action}: {describe_events(result['events'] + result['changed'], details['revision'])}"
+        return f"{action}: {describe_events([*result['events'], *result['changed']], details['revision'])}"
     if operation.f == "attach":
         return f"{action} @{result[0][0]}" if result else action
     return action if result is None else f"{action} for {result} s"

@@ -46,6 +46,7 @@ The workload is detected from the operation names:
   txn-list-append        txn [[:append k v] [:r k [v]]]: isolation
   txn-rw-register        txn [[:w k v] [:r k v]]: isolation
   watch                  change, list, watch: ordered, complete streams
+  mvcc                   watch, with old revisions and leases
   broadcast, g-set       broadcast or add, read: no lost elements
   g-counter, pn-counter  add, read: the final sum
   kafka                  send, poll: no lost or reordered messages

@@ -20,6 +20,8 @@ class Store:
         self.committed = {}
         self.changes = [[]]  # the events of each revision
         self.streams = {}
+        self.oldest = 0
+        self.leases = {}  # the keys of each; they never expire
 
     def handle(self, body):
         return {"type": body["type"] + "_ok", **(getattr(self, body["type"])(body) or {})}
@@ -104,6 +106,38 @@ class Store:
         start, position = self.streams.get(body["stream"]) or [body["start"] or len(self.changes)] * 2
         self.streams[body["stream"]] = start, max(position, len(self.changes))
         return {"result": {"start": start, "batches": self.changes[position:], "compacted": 0}}
+
+    def read_at(self, body):
+        if not self.oldest <= body["revision"] < len(self.changes):
+            return {"result": "compacted" if body["revision"] < self.oldest else "future"}
+        latest = {event[1]: event for events in self.changes[: body["revision"] + 1] for event in events}
+        events = [event for event in latest.values() if event[2]]
+        return {"result": {"events": events, "changed": self.change(body)["result"]}}
+
+    def compact(self, body):
+        if body["revision"] >= len(self.changes):
+            return {"result": "future"}
+        self.oldest = max(self.oldest, body["revision"])
+        return {"result": None}
+
+    def grant(self, body):
+        self.leases[body["lease"]] = {}
+        return {"result": body["ttl"]}
+
+    def attach(self, body):
+        if body["lease"] not in self.leases:
+            return {"result": "no-lease"}
+        self.leases[body["lease"]] |= dict.fromkeys(body["values"])
+        return self.change(body)
+
+    def renew(self, body):
+        return {"result": 2 if body["lease"] in self.leases else "no-lease"}
+
+    def revoke(self, body):
+        if body["lease"] not in self.leases:
+            return {"result": "no-lease"}
+        self.change({"values": self.leases.pop(body["lease"])})
+        return {"result": None}
 
 
 class Node:
