@@ -79,7 +79,7 @@ class _Progress(msgspec.Struct):
     progress: int = 0
 
 
-_REQUEST_SHAPES: Final = {"read_at": _OldRead, "compact": _Compaction, "attach": _Attachment}
+_REQUEST_SHAPES: Final[dict[str, Any]] = {"read_at": _OldRead, "compact": _Compaction, "attach": _Attachment}
 RESULT_SHAPES: Final[dict[str, tuple[Any, str]]] = {
     "read_at": (_OldState | Literal["compacted", "future"], '{"events": …, "changed": …}, "compacted" or "future"'),
     "compact": (Literal["compacted", "future"] | None, 'null, "compacted" or "future"'),
@@ -222,6 +222,8 @@ def describe_mvcc_operation(operation: Operation, details: dict[str, Any]) -> st
     if operation.f not in RESULT_SHAPES:
         ends = {"progress": "progress up to", "compacted": "compacted below"} if operation.f == "watch" else {}
         notices = [f", then {text} {result[name]}" for name, text in ends.items() if result.get(name)]
+        if ends and request.get("crowd"):
+            notices.append(f" (slowed by {request['crowd']} more watches on its stream)")
         return describe_watch_operation(operation, details) + "".join(notices)
     writes = [
         f"delete {key}" if value is None else f"put {key}={value}" for key, value in request.get("values", {}).items()
