@@ -112,12 +112,16 @@ class _Reduction:
 
 
 def _keep_only(setup: ProgramSetup, needs: Collection[str]) -> ProgramSetup:
-    original = edits.list_faults(setup)
-    lines = [
-        replace(line, command=model.Crash(**asdict(line.command)))
-        if isinstance(line.command, model.Power) and "power" not in needs
-        else line
-        for line in original
-    ]
+    lines = original = edits.list_faults(setup)
+    edited = setup
+    if "power" not in needs:
+        lines = [
+            replace(line, command=model.Crash(**asdict(line.command)))
+            if isinstance(line.command, model.Power)
+            else line
+            for line in original
+        ]
+        triggers = (replace(each, verb="crash") if each.verb == "power" else each for each in setup.triggers)
+        edited = replace(setup, triggers=tuple(triggers))
     kept = [line for line in lines if set(list_needs([line])) <= set(needs)]
-    return setup if kept == original else edits.with_faults(setup, kept)
+    return setup if kept == original else edits.with_faults(edited, kept)

@@ -47,7 +47,7 @@ from cluster.external.sim.search.totals import VACUOUS_KINDS, FailureGroup, Prog
 from cluster.external.sim.search.watch_typos import WatchTypos
 from cluster.processes.cleaner import temporary_directory
 from cluster.server_file.model import ServerFile
-from cluster.sweep.engines import Engine, serial_engine, split_into_chunks
+from cluster.sweep.engines import Chunk, Engine, serial_engine
 from cluster.sweep.seeds import collect_outcomes
 from cluster.telemetry.script.results import LineResult
 
@@ -57,7 +57,7 @@ _SURGE_MESSAGES_PER_NODE_S = 500
 
 class _SeedResult(NamedTuple):
     outcome: ProgramOutcome
-    classes: dict[tuple[str, str], Classified]
+    classes: dict[tuple[str, str], Classified] | None  # None if the sweep's own process must still classify it
 
     @property
     def trace_hash(self) -> str:
@@ -138,7 +138,7 @@ def sweep_program(
         outcome = result.outcome
         _reject_unusable_code(outcome, totals, is_first=not is_verified)
         latest = outcome
-        totals.add(outcome, result.classes)
+        _count_seed(program.launcher, result, totals)
         _announce_incomplete_invariants(totals, seeds, notify)
         _announce_missing_service(outcome, seeds, notify)
 
@@ -158,11 +158,15 @@ def sweep_program(
         progress(totals)
 
     watch = totals.follow_turn if engine is serial_engine else None
-    run_seed = partial(_run_and_classify, program.launcher, plan, known, watch, seeds[0])
-    chunks = split_into_chunks(run_seed, seeds[0], seeds[-1], 1)
+
+    def plan_chunk(seed: int) -> Chunk:
+        # Workers classify the kinds that have been seen. This process takes a new one, so that the user can follow it.
+        seen = {each.kind for each in totals.violations} | {each.kind for each in known}
+        return partial(_run_and_classify, program.launcher, plan, known, seen, watch, seeds[0]), seed, seed
+
     try:
         progress(totals)
-        collect_outcomes(engine(chunks), totals, add, stop_after=stop_after, progress=follow_up)
+        collect_outcomes(engine(map(plan_chunk, seeds)), totals, add, stop_after=stop_after, progress=follow_up)
         _reject_incomplete_invariants(totals)
         vacuous = _settle_vacuous_seeds(program.launcher, totals)
         if repros is not None:
@@ -179,6 +183,16 @@ def sweep_program(
         totals.interrupted = True
         totals.error_message = totals.hang
     return totals
+
+
+def _count_seed(launcher: Launcher, result: _SeedResult, totals: ProgramTotals) -> None:
+    outcome, classes = result
+    try:
+        if classes is None:
+            totals.begin(f"seed {outcome.setup.seed} failed; testing what it needs")
+            classes = classify_failures(launcher, outcome, totals.known)
+    finally:  # an interrupt must not lose the failure
+        totals.add(outcome, classes or {})
 
 
 def _reject_unusable_code(outcome: ProgramOutcome, totals: ProgramTotals, *, is_first: bool) -> None:
@@ -236,12 +250,16 @@ def _run_and_classify(
     launcher: Launcher,
     plan: SweepPlan,
     known: Mapping[Signature, str],
+    seen: Container[tuple[str, str]],
     watch: TurnWatcher | None,
     first_seed: int,
     seed: int,
 ) -> _SeedResult:
     outcome = _run_seed(launcher, plan, watch, first_seed, seed)
-    return _SeedResult(outcome, classify_failures(launcher, outcome, known) if plan.exploration or known else {})
+    if not (plan.exploration or known):
+        return _SeedResult(outcome, {})
+    is_new = any(finding.kind not in seen for finding in outcome.findings)
+    return _SeedResult(outcome, None if is_new else classify_failures(launcher, outcome, known))
 
 
 def _run_seed(

@@ -94,3 +94,13 @@ def test_a_released_repro_can_be_known_but_only_for_its_own_program(sim, capsys)
     for program in ("other.py", "store.toml"):
         assert run(["sim", program, "--known", "repro-7.json"]) == 2
         assert f"once.py, not of {program}" in capsys.readouterr().err
+
+
+def test_an_interrupt_while_a_failure_is_classified_still_saves_it(sim, monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("cluster.external.sim.search.sweep.classify_failures", interrupt)
+    report = sim(*SEARCH, *SEEDS)
+    assert (report["interrupted"], report["seeds"]) == (True, 1)
+    assert Path(report["violations"][0]["repro"]).exists()
