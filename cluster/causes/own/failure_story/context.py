@@ -12,7 +12,7 @@ from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.processes import describe_exit
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.roles import Roles, describe_first_state
-from cluster.causes.own.failure_story.suspects import EXIT, Fault
+from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fault
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import events, traffic
 from cluster.telemetry.fold import fold
@@ -27,6 +27,7 @@ from cluster.text.event_phrases import PREDICATES, RECOVERIES, format_predicate
 from cluster.text.phrases import join_words
 
 _KILLING_VERBS = ("crash", "stop", "power", "wipe")  # the restart has its own line, so these need no duration
+_DROPPING_VERBS = (*PARTITION_VERBS, "loss")
 _TWO_SIDES = re.compile(r"\w+\s([n\d,]+)\s\|\s([n\d,]+)")
 _DURATION = re.compile(r"\sfor\s\S+$")
 _NAMES_MAX = 3
@@ -44,6 +45,7 @@ class Context:
         self._ends = {each.id: each for each in records.context if isinstance(each, events.FaultEnded)}
         self._crashes = defaultdict[tuple[Micros, NodeId], list[traffic.CrashObserved]](list)
         self._requests = records.requests
+        self._may_have_dropped = records.may_have_dropped
         self._triggers = {each.fault: each for each in records.milestones if each.fault}
         self._stopped_by: dict[NodeId, Fault] = {}
         self._recovered_from: dict[NodeId, Fault] = {}
@@ -113,17 +115,10 @@ class Context:
         command = _DURATION.sub("", began.text)
         nodes = self._find_subjects(began, command)
         verb, *arguments = command.split(" ")  # a power loss has the kind "crash"
-        if nodes and verb in PREDICATES:
-            text = f"{self._name_subjects(nodes)} {format_predicate(verb, len(nodes))}"
-        elif verb == "lose-response":
-            text = f"the response to {nodes[0]} is lost, and that connection is reset"
-        else:
-            text = describe_action(self.view, Entry(ActionKind.FAULT, began.at_us, command))
-            text = f"{text} runs" if verb == "action" else f"fault: {text}"
         end = self._ends.get(began.id)
         duration_us = lab_duration_us(self.view, began.at_us, end.at_us) if end else 0
-        if is_timed := duration_us >= MS and began.kind not in _KILLING_VERBS:
-            text += f" for {format_duration(duration_us)}"
+        is_timed = duration_us >= MS and began.kind not in _KILLING_VERBS
+        text = self._describe_command(began, command, nodes, format_duration(duration_us) if is_timed else "")
         if trigger := self._triggers.get(began.id):
             text += f"{',' * is_timed} {trigger.describe_moment(began.targets)}"
         if end and end.reason == "failed":
@@ -137,6 +132,8 @@ class Context:
                 text += f" {crash.point}" if len(nodes) == 1 else f", {crash.node} {crash.point}"
         damaging = {name for each in self.view.servers if each.node in began.targets for name in each.damaging_actions}
         line = StoryLine(began.at_us, "fault", nodes or began.targets, text, fault=began.id, verb=verb)
+        if self.faults and replace(self.faults[-1].line, fault=began.id) == line:  # two strikes at one crash point
+            return
         self.faults.append(
             Fault(
                 line,
@@ -145,7 +142,8 @@ class Context:
                 has_struck_leader=not self.roles.leaders.keys().isdisjoint(line.nodes),
                 names_leader=verb in PREDICATES and not self.roles.leaders.keys().isdisjoint(nodes),
                 is_shaped=not nodes,
-                had_effect=not (end and end.no_effect),
+                had_effect=not (end and end.no_effect)
+                and (verb not in _DROPPING_VERBS or self._may_have_dropped(began.id)),
                 is_damaging=verb == "wipe" or (verb == "action" and arguments[0] in damaging),
                 crashes=crashes,
             )
@@ -154,6 +152,21 @@ class Context:
             may_stop = began.kind == "action" and node in self.view.nodes and self.view.nodes[node].process != "down"
             if may_stop or began.kind in (*_KILLING_VERBS, "pause"):
                 self._stopped_by[node] = self.faults[-1]
+
+    def _describe_command(self, began: events.FaultBegan, command: str, nodes: tuple[NodeId, ...], length: str) -> str:
+        verb, *arguments = command.split(" ")
+        if verb == "skew" and began.targets:  # the jump at its end is as likely to be the cause
+            first, second = ("ahead", "back") if arguments[-1].startswith("+") else ("back", "ahead")
+            text = f"the clock of {self._name_subjects(began.targets)} jumps {arguments[-1][1:]} {first}"
+            return f"{text}, and {second} again after {length}" if length else text
+        if nodes and verb in PREDICATES:
+            text = f"{self._name_subjects(nodes)} {format_predicate(verb, len(nodes))}"
+        elif verb == "lose-response":
+            text = f"the response to {nodes[0]} is lost, and that connection is reset"
+        else:
+            text = describe_action(self.view, Entry(ActionKind.FAULT, began.at_us, command))
+            text = f"{text} runs" if verb == "action" else f"fault: {text}"
+        return f"{text} for {length}" if length else text
 
     def _find_subjects(self, fault: events.FaultBegan, command: str) -> tuple[NodeId, ...]:
         """Return the nodes that a fault strikes as a whole, or () if only its command describes it exactly."""

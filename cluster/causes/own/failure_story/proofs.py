@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import groupby
+from itertools import groupby, takewhile
 from typing import Final
 
 from msgspec.structs import replace
@@ -20,6 +20,7 @@ from cluster.telemetry.history_line import LOST_AFTER_US, SINGLE_WRITER_KEY_PREF
 from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.traffic import CitedOperation
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words, pluralize
 
 DURABILITY: Final = "acked"
@@ -175,9 +176,8 @@ def _describe_register(cited: _Cited, operations: Sequence[Operation]) -> Failur
     wrong = _describe_operation(culprit, is_wrong=True)
     if write := _find_missed_write(culprit, history):
         headline, hits = _classify_miss(write, culprit, history)
-        return FailureStory(
-            _LINEARIZABILITY, headline, (_describe_operation(write), wrong, *map(_describe_result, hits))
-        )
+        shown = (_describe_operation(write), wrong, *map(_describe_result, hits))
+        return FailureStory(_LINEARIZABILITY, headline, shown, _describe_staleness(culprit, history))
     lines = [_describe_operation(operation) for _, operation in cited if operation is not culprit]
     lines.append(replace(wrong, text=f"{wrong.text}, which no order of the operations allows"))
     return FailureStory(_LINEARIZABILITY, f"Key {culprit.request.key} is not linearizable.", tuple(lines))
@@ -194,6 +194,18 @@ def _find_missed_write(culprit: Operation, history: Sequence[Operation]) -> Oper
     sources = [each.result for each in writes if each.request.value[-1:] == seen and each.request.at_us <= result.at_us]
     is_older = all(each.kind == "ok" and each.at_us < earlier[-1].request.at_us for each in sources)
     return earlier[-1] if is_older and (sources or seen == (None,)) else None
+
+
+def _describe_staleness(culprit: Operation, history: Sequence[Operation]) -> str:
+    """Say how old a value is, if it misses more than the one write shown. The cause may then be as old."""
+    request, result = culprit
+    writes = [each.result for each in history if each.result.kind == "ok" and each.request.is_write]
+    writes = [each for each in writes if each.at_us < request.at_us]
+    newer = list(takewhile(lambda each: each.value[-1:] != result.value[:1], reversed(writes)))
+    if not 1 < len(newer) < len(writes):
+        return ""
+    age = format_duration(result.at_us - newer[-1].at_us)
+    return f"{len(newer):,} writes were acknowledged after that value, the first {age} before it was read."
 
 
 def _classify_miss(write: Operation, culprit: Operation, history: Sequence[Operation]) -> tuple[str, list[HistoryLine]]:

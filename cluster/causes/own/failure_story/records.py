@@ -51,6 +51,8 @@ class StoryRecords:
         self._pending: dict[int, HistoryLine] = {}
         self._epochs: dict[NodeId, int] = {}  # of each node's last state
         self._has_crash_events = False
+        self._message_faults: set[int] = set()  # the IDs of the faults that affected a message, and 0 for any other
+        self._lacks_messages = False
         for item in items:
             self.add(item)
 
@@ -67,6 +69,9 @@ class StoryRecords:
                 self.milestones.append(item)
             case traffic.RequestsLogged():
                 self._add_requests(item)
+            case traffic.MessagesLogged():
+                self._message_faults.update(each.fault for each in item.records)
+                self._lacks_messages |= bool(item.skipped)
             case traffic.StderrLogged():
                 self._add_stderr(item.lines)
             case _:
@@ -102,6 +107,11 @@ class StoryRecords:
             self.dead_threads.feed(line.at_us, line.node, line.text)
         if not self._has_crash_events:
             self.crashes += legacy.read_disk_lines(lines)
+
+    def may_have_dropped(self, fault_id: int) -> bool:
+        """Return False if all messages of a run of message nodes are recorded, and the fault affected none of them."""
+        is_complete = self.opened and not self.opened.servers and self._message_faults and not self._lacks_messages
+        return not is_complete or fault_id in self._message_faults
 
     def list_operations(self) -> list[Operation]:
         """Return the operations in the order of their results, followed by those without one."""

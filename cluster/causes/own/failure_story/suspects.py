@@ -85,6 +85,7 @@ class Focus:
         # Final reads follow all faults, and only reveal what happened earlier. Alone, they leave the whole run open.
         events = [line for line in lines if not line.is_final]
         self._periods = [(_find_start_us(line), line.at_us) for line in events] or [(0, self.until_us)]
+        self._requests = [line for line in events if line.requested_us]
         self._began_us = min(began_us for began_us, _ in self._periods)
         self.since_us = since_us or self._began_us
         # If several nodes miss a write, the fault need not have struck any of these readers.
@@ -100,6 +101,7 @@ class Focus:
         earlier = [fault for fault in faults if fault.line.at_us <= self.until_us and not self._is_violation(fault)]
         earlier.reverse()  # of two equal faults, the later one left less time to recover
         earlier.sort(key=lambda fault: fault.verb == "slow")  # and a delay does less harm than a loss or a duplicate
+        earlier.sort(key=lambda fault: not self._has_struck_request(fault))
         return sorted(earlier, key=lambda fault: (self.rate(fault), self._measure_distance_us(fault)))
 
     def select(self, ranked: Sequence[Fault]) -> list[Fault]:
@@ -112,6 +114,13 @@ class Focus:
             or (rating := self.rate(fault)) <= Rating.DIRECT
             or (rating is Rating.INDIRECT and not has_evidence and self._measure_distance_us(fault) < _AFTERMATH_US)
         ]
+
+    def _has_struck_request(self, fault: Fault) -> bool:
+        """Return whether a fault stopped a node, or cut it off, while it worked on one of the proof's requests."""
+        return fault.verb in (*PARTITION_VERBS, "pause") and any(
+            line.nodes[0] in fault.line.nodes and fault.line.at_us <= line.at_us and line.requested_us <= fault.ended_us
+            for line in self._requests
+        )
 
     def _is_violation(self, fault: Fault) -> bool:
         return fault.verb == EXIT and fault.line.nodes in self._exited and fault.ended_us > self.until_us

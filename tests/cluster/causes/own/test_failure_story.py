@@ -246,3 +246,31 @@ def test_long_run_shows_the_cause_and_the_faults_nearest_to_the_write():
 
 def test_unknown_check_shows_its_reason_without_control_characters():
     assert tell("new", evidence="a\nb\x1b[2J")[:2] == ["VIOLATION  The new check failed.", "99.0 s  a b?[2J"]
+
+
+def test_clock_fault_shows_both_jumps_and_a_fault_that_strikes_twice_is_shown_once():
+    twice = (*fault(2, 7000, 7100, "crash n1"), *fault(3, 7000, 7200, "crash n1"))
+    lines = tell("acked", *LOST, *fault(1, 5700, 5900, "skew n1 +120s for 200ms"), *twice)
+    assert "5.7 s  the clock of n1 jumps 120s ahead, and back again after 200 ms" in lines
+    assert lines.count("7.0 s  n1 is killed") == 1
+
+
+def test_pause_during_a_request_outranks_later_faults_on_other_nodes():
+    others = [event for number in (2, 3, 4) for event in fault(number, 5000 + number, 6000, "isolate n3")]
+    assert "4.0 s  n1 is paused for 1.8 s" in tell("acked", *LOST, *fault(1, 4000, 5800, "pause n1"), *others)
+
+
+@pytest.mark.parametrize(("skipped", "is_shown"), [(0, False), (1, True)])
+def test_partition_is_unlikely_if_it_is_known_to_have_dropped_no_message(skipped, is_shown):
+    dropped = traffic.MessageRecord(1, 5800 * MS, "n1", "n1", "n2", "copy", "", 0, "dropped", 5800 * MS, "partition", 1)
+    faults = (*fault(1, 5000, 6000, "isolate n2"), *fault(2, 5100, 6000, "isolate n3"))
+    text = "\n".join(tell("acked", *LOST, *faults, traffic.MessagesLogged(6000 * MS, (dropped,), skipped)))
+    assert ("n2 is isolated" in text, "n3 is isolated" in text) == (True, is_shown)
+
+
+def test_value_that_several_writes_have_replaced_has_its_age():
+    writes = [line for value in (1, 2, 3) for line in operation(1000 * value, "n1", "write", str(value), "k")]
+    cited = traffic.CitedOperation(0, "c5000", "n1", 5000, 0, 0, True)
+    result = traffic.RunChecked(6000 * MS, cited=(cited,))
+    lines = tell("linearizable", *writes, *operation(5000, "n1", "read", "1", "k"), result)
+    assert "2 writes were acknowledged after that value, the first 3.0 s before it was read." in lines
