@@ -17,6 +17,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
+from cluster.check.workloads.registry import WORKLOADS
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros, NodeId
@@ -393,8 +394,10 @@ class UserNodeCheckers(Checkers):
             return self.election_failure or self._describe_missing_fault()
         if self._unsupported:
             return self._unsupported
+        workload = WORKLOADS.get(self._options.workload)
+        rare = workload.rare if workload else ()  # the history check knows how often these may fail
         for name, line in self.successes.last_failures.items():
-            if name not in self._traffic.state_gaps:
+            if name not in self._traffic.state_gaps and name not in rare:
                 return describe_failed_type(line)
         if self.stats.counts["ok"] < SUCCESSES_MIN:
             return f"only {self.stats.counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
