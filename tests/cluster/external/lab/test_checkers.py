@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from cluster.clock.lab_clock import LabClock
@@ -285,3 +287,18 @@ def test_fatal_error_of_go_is_found_before_the_stacks_of_all_goroutines():
     stacks = ["", "goroutine 7 [select]:", "main.serve()", "\t/src/main.go:12 +0x56"] * 300
     assert find_error(["fatal error: concurrent map writes", *stacks]) == "fatal error: concurrent map writes"
     assert find_error(["fatal error: earlier", *stacks, "panic: later", *stacks[:4]]) == "panic: later"
+
+
+async def test_rare_operation_that_failed_once_does_not_make_a_run_vacuous():
+    run = Run(0, workload="mvcc")
+    events = [[revision, "a", revision] for revision in range(1, 1 + SUCCESSES_MIN)]
+    calls = [("change", {"a": event[2]}, "ok", [event]) for event in events]
+    calls.append(("compact", {"revision": 1}, "fail", None))
+    calls.append(("watch", {"stream": 1, "start": 1}, "ok", {"start": 1, "batches": [events], "compacted": 0}))
+    for f, value, outcome, result in calls:
+        lines = tuple(
+            HistoryLine(1, kind, f, "", (json.dumps(each),), 1, "n0", is_json=True, is_final=f == "watch")
+            for kind, each in (("invoke", value), (outcome, result))
+        )
+        run.checkers.add_history(HistoryBatch(lines, ()), 2)
+    assert (await run.finish(reads=False)).traffic.result.vacuous_reason == ""
