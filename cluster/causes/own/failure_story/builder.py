@@ -126,7 +126,10 @@ def _select_faults(context: Context, focus: Focus, ranked: Sequence[Fault], diag
     others = [fault for fault in ranked if fault not in decisive]
     if not diagnosis.runs:  # otherwise the run is shrunk, and even its unlikely faults could not be removed
         others = focus.select(others)
-    return decisive + others[: max(0, _FAULTS_MAX - len(decisive))]
+    shown = decisive + others[: max(0, _FAULTS_MAX - len(decisive))]
+    # Most bugs that need an action also need some outages, which would crowd it out.
+    actions = [fault for fault in (*shown, *others) if fault.verb == "action"]
+    return shown + [fault for fault in actions[:1] if fault not in shown]
 
 
 def _describe_fault(fault: Fault, focus: Focus, proof: Sequence[StoryLine]) -> Iterator[StoryLine]:

@@ -12,6 +12,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.traffic import MilestoneReached
 
 _NAMES_MAX = 3
+_COMMON_FACTOR = 10  # a milestone that is this much more frequent than another is routine, and only distracts
 _STEP_US: Micros = SECOND // 2  # milestones this close are usually steps of one task, and share a line
 
 
@@ -24,6 +25,7 @@ def add_milestones(lines: Sequence[StoryLine], milestones: Sequence[MilestoneRea
     timely = [each for each in logged if each.node in wrong.nodes and began_us <= each.at_us <= wrong.at_us]
     latest = {each.name: each for each in timely}
     rarest = sorted(latest.values(), key=lambda each: (counts[each.name], -each.at_us))[:_NAMES_MAX]
+    rarest = [each for each in rarest if counts[each.name] <= _COMMON_FACTOR * counts[rarest[0].name]]
     # A fault's line already names the milestone that triggered it.
     shown = {line.fault for line in lines}
     named = {(each.at_us - each.delay_us, each.node, each.name) for each in milestones if each.fault in shown - {0}}

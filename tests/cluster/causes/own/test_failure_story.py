@@ -246,3 +246,18 @@ def test_long_run_shows_the_cause_and_the_faults_nearest_to_the_write():
 
 def test_unknown_check_shows_its_reason_without_control_characters():
     assert tell("new", evidence="a\nb\x1b[2J")[:2] == ["VIOLATION  The new check failed.", "99.0 s  a b?[2J"]
+
+
+def test_story_shows_the_rare_milestones_of_the_wrong_server_and_one_action():
+    def reach(at_ms, node, name):
+        return traffic.MilestoneReached(at_ms * MS, node, name)
+
+    crashes = [event for n in (1, 2, 3) for event in fault(n, 5900 + n, 6000, "crash n1")]
+    began, ended = fault(4, 5800, 5850, "action n1")
+    action = (replace(began, text="action compact n1"), ended)
+    routine = [reach(at_ms, "n2", "saved") for at_ms in range(7000, 8100, 100)]
+    rare = (reach(9000, "n2", "received"), reach(9100, "n2", "installed"))
+    unrelated = (reach(100, "n2", "early"), reach(9000, "n3", "elsewhere"), reach(16000, "n2", "late"))
+    lines = tell("acked", *LOST, *crashes, *action, *routine, *rare, *unrelated)
+    assert "5.8 s  action compact n1 runs for 50 ms" in lines
+    assert [line for line in lines if ": " in line and " s  " in line] == ["9.0 s  n2: received, then installed"]
