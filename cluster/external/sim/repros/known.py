@@ -6,6 +6,8 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import UsageError
 from cluster.external.sim.repros.repro import Program, ProgramRepro, decode_program_repro
@@ -14,6 +16,8 @@ from cluster.external.sim.setup import parse_lines
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.telemetry.script.expectation import CHECK_NAME
 from cluster.text.input_files import read_input
+
+_TWINS = {"watch": "mvcc", "mvcc": "watch"}  # these workloads check watches by the same rules, and with the same codes
 
 
 def load_known_failures(paths: Iterable[str], program: Program) -> dict[Signature, str]:
@@ -38,7 +42,9 @@ def _read_signatures(path: str, program: Program) -> tuple[Signature, ...]:
         raise UsageError(f"--known: {path} shows a stopped or vacuous run, or a missed `expect`, and no failed check")
     setup = repro.setup
     needs = list_needs([*parse_lines(setup, setup.faults), *parse_lines(setup, setup.script)])
-    return repro.signatures or (Signature(repro.finding.kind, needs),)
+    signatures = repro.signatures or (Signature(repro.finding.kind, needs),)
+    twins = (replace(each, kind=(_TWINS[each.kind[0]], each.kind[1])) for each in signatures if each.kind[0] in _TWINS)
+    return (*signatures, *twins)
 
 
 def _is_of_program(repro: ProgramRepro, program: Program) -> bool:

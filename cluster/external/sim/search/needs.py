@@ -61,9 +61,14 @@ def classify_failures(
         signature = sign(run, kind)
         if signature not in known and any(each.covers(signature) for each in known):
             # It looks like a known failure, but needs more. If the reruns were only unlucky, finer edits will show it.
-            run = shrink(launcher, run, kind, lambda _: None).best
+            run = _Reduction(runner, shrink(launcher, run, kind, lambda _: None).best, kind).reduce(known)
             signature = sign(run, kind)
         classes[kind] = Classified(signature, run, known.get(signature, ""))
+
+
+def drop_unneeded_kinds(runner: CandidateRunner, shrunk: ProgramOutcome, kind: tuple[str, str]) -> ProgramOutcome:
+    """Test the needs of a shrunk run again. It has fewer races to miss, and shrinking never tries a plain crash."""
+    return _Reduction(runner, shrunk, kind).reduce(()) if "power" in list_needs(shrunk.injected) else shrunk
 
 
 def _is_usable(run: ProgramOutcome | None) -> TypeGuard[ProgramOutcome]:

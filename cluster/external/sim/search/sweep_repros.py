@@ -22,6 +22,7 @@ from cluster.external.sim.run.signature import Signature, sign
 from cluster.external.sim.search.candidates import CandidateRunner
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import diagnose, skip_experiments
+from cluster.external.sim.search.needs import drop_unneeded_kinds
 from cluster.external.sim.search.shrink import scale_budget, shrink
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
 from cluster.external.targets import kind_of
@@ -144,6 +145,8 @@ class SweepRepros:
             totals.begin(f"shrinking seed {seed}")
             search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, self._list_seeds(group))
             group.smallest = search.best
+            if group.is_classified:
+                group.smallest = drop_unneeded_kinds(runner, search.best, group.kind)
             group.is_budget_spent = search.is_budget_spent()
             group.is_minimized, group.is_partly_shrunk = True, False
         if not (recorded := self._record(group.smallest)):
