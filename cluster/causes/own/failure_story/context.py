@@ -125,7 +125,8 @@ class Context:
             text += ", and fails"
         stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-response") else ()
         crashes = [crash for node in stopped for crash in self._crashes[began.at_us, node]]
-        for crash in crashes:
+        # Several crashes can wait for one server, and then all strike at once.
+        for crash in {each.node: each for each in crashes if each.point or each.request}.values():
             if crash.request in self._requests:  # the previous line shows it
                 text += "" if verb == "lose-response" else " before it reads the response"
             elif crash.point:

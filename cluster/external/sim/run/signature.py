@@ -12,8 +12,9 @@ from cluster.commands.script import ScriptLine
 from cluster.external.lab.durability import DurabilityCheck
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.telemetry.script.schedule import executed_command
-from cluster.text.phrases import join_words
+from cluster.text.phrases import join_words, pluralize
 
+_ACTION: Final = "action:"
 _DELAYING_VERBS: Final = ("latency", "reorder")
 _NOUNS: Final = {
     "partition": "partitions",
@@ -36,7 +37,7 @@ class Signature(msgspec.Struct, frozen=True, omit_defaults=True):
 
     Attributes:
         kind: See `Finding.kind`.
-        needs: The kinds of fault that are enough for the failure, such as "crash" and "action compact", sorted.
+        needs: The kinds of fault that are enough for the failure, such as "crash" and "action:compact", sorted.
         is_late: Whether the writes that failed the durability check came back, as opposed to being lost.
     """
 
@@ -49,8 +50,11 @@ class Signature(msgspec.Struct, frozen=True, omit_defaults=True):
         return (self.kind, self.is_late) == (other.kind, other.is_late) and set(self.needs) <= set(other.needs)
 
     def describe_needs(self) -> str:
-        names = [name for name in self.needs if name != "crash" or "power" not in self.needs]
-        nouns = [_NOUNS.get(name, f"the {name}" if name.startswith("action ") else f"`{name}`") for name in names]
+        actions = [name.removeprefix(_ACTION) for name in self.needs if name.startswith(_ACTION)]
+        faults = [name for name in self.needs if not name.startswith(_ACTION)]
+        nouns = [_NOUNS.get(name, f"`{name}`") for name in faults if name != "crash" or "power" not in faults]
+        if actions:
+            nouns.append(f"the {pluralize(len(actions), 'action')} {join_words(actions)}")
         return f"only {join_words(nouns)}" if nouns else "no fault, or only delays"
 
 
@@ -63,7 +67,7 @@ def list_needs(lines: Iterable[ScriptLine]) -> tuple[str, ...]:
     for line in lines:
         match command := executed_command(line.command):
             case model.Action():
-                needs.add(f"action {command.name}")
+                needs.add(_ACTION + command.name)
             case model.Power():
                 needs |= {"crash", "power"}
             case model.Isolate():

@@ -52,7 +52,7 @@ def list_verbs(failure):
 
 def test_two_bugs_of_one_check_get_two_repros_and_either_can_be_known(sim, capsys):
     compaction, power = list_losses(sim(*SEARCH, *SEEDS))
-    assert (compaction["needs"], list_verbs(compaction)) == (["action compact"], ["action"])
+    assert (compaction["needs"], list_verbs(compaction)) == (["action:compact"], ["action"])
     assert (power["needs"], list_verbs(power)) == (POWER, ["power"])
     assert compaction["repro"] == f"repro-store-acked-{compaction['seeds'][0]}.json"
     # Each repro shows its own bug: it still fails when the other is fixed.
@@ -61,7 +61,7 @@ def test_two_bugs_of_one_check_get_two_repros_and_either_can_be_known(sim, capsy
 
     again = (*SEARCH, *SEEDS, "--no-shrink", "--out", "again")
     rest = sim(*again, "--known", power["repro"])
-    assert [each["needs"] for each in rest["violations"]] == [["action compact"]]
+    assert [each["needs"] for each in rest["violations"]] == [["action:compact"]]
     assert (rest["exit_code"], rest["known"][power["repro"]] >= power["count"]) == (1, True)
 
     Path("known").mkdir()
