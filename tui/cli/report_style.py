@@ -29,7 +29,6 @@ _COPIED_LABELS = (
     "repeat",
     "simulate",
     "skip",
-    "known",
     "",
 )
 

@@ -20,7 +20,7 @@ from cluster.external.lab.options import parse_clients, parse_nodes
 from cluster.external.sim.driver import record_into
 from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
-from cluster.external.sim.repros.known import load_known_failures
+from cluster.external.sim.repros.known import load_known_failures, still_fails
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
 from cluster.external.sim.run.state_options import parse_state_options
 from cluster.external.sim.search.recheck import recheck
@@ -37,6 +37,7 @@ from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.skips import RunWarning
 from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count, join_words
 from tui.cli.debug.sim_coverage import describe_coverage
@@ -68,6 +69,8 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
     name = options["program"][0]
     if name.endswith(".json"):
         raise UsageError(f"{name} is not a program; to replay a repro, use --repro {name} and then the program")
+    if options["known"] and any(word.endswith(".json") and "repro-" in word for word in options["program"]):
+        raise UsageError("--known takes one path: repeat it for each repro, or name their directory")
     repro = _load_repro(ctx) if options["repro"] else None
     file = load_server_argument(ctx, (repro.setup.options.workload or "none") if repro else options["workload"])
     state_options = parse_state_options(options["watches"], options["invariants"])
@@ -203,6 +206,8 @@ def _sweep(
     previewed: set[str] = set()
     names = program.launcher.kind.names
     known = load_known_failures(options["known"], program)
+    if options["known"] and not known:
+        print_error("--known: found no repro, so every failure is reported", GOOD)
 
     def follow(running: ProgramTotals) -> None:
         nonlocal totals
@@ -248,6 +253,7 @@ def _sweep(
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)
     report = build_program_report(program.identity, plan, totals, len(seeds))
+    report.warnings += _list_known_warnings(program, report)
     save_failure_pages(ctx, program, report)
     if options["page"] and not report.page and not totals.groups and not totals.interrupted:
         report.page = save_rerun_page(ctx, program, choose_setup(plan, seeds[0]), options["page"])
@@ -266,6 +272,16 @@ def _sweep(
     if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and is_early:
         report.notes.append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
     return report
+
+
+def _list_known_warnings(program: Program, report: ProgramReport) -> list[RunWarning]:
+    seen = [] if report.totals.interrupted else [path for path, count in report.count_known().items() if count]
+    advice = "so the failures that matched it may be another bug; search without it"
+    return [
+        RunWarning("known_not_reproduced", f"{path} no longer fails, {advice}")
+        for path in seen
+        if not still_fails(path, program)
+    ]
 
 
 def _load_repro(ctx: click.Context) -> ProgramRepro:

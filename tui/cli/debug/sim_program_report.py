@@ -6,7 +6,6 @@ import shlex
 import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from itertools import islice
 from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
@@ -27,7 +26,7 @@ from cluster.telemetry.user_node_report import qualify_pass
 from cluster.telemetry.verdict import Verdict
 from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
-from cluster.text.phrases import format_count
+from cluster.text.phrases import format_count, pluralize
 from cluster.text.plaintext import mask_controls
 from tui.cli.debug.sim_coverage import coverage_rows, wrap_items
 from tui.cli.exits import GOOD, UNKNOWN
@@ -136,10 +135,12 @@ def _need_rows(failure: FailureGroup, totals: ProgramTotals, label: str = "needs
         return []
     signature = failure.signature
     needs = signature.describe_needs() if failure.smallest.injected else "no fault"
-    similar = (
-        path for each, path in totals.known.items() if each.kind == failure.kind and each.needs != signature.needs
-    )
-    return [(label, ", unlike the known ".join([needs, *islice(similar, 1)]))]
+    if similar := {path for each, path in totals.known.items() if each.kind == failure.kind}:
+        if all(each.needs != signature.needs for each in totals.known if each.kind == failure.kind):
+            needs += f", unlike the known {pluralize(len(similar), 'failure')} of this check"
+    elif any(each.needs == signature.needs for each in totals.known):
+        needs += f", like a known failure, but this one fails another check ({display_check(failure.kind[0])})"
+    return [(label, needs)]
 
 
 def _known_rows(report: ProgramReport) -> list[Row]:
@@ -148,7 +149,7 @@ def _known_rows(report: ProgramReport) -> list[Row]:
     for path, count in report.count_known().items():
         seen = f"in {format_count(count, 'seed')}" if count else "not seen"
         lines.append(f"{path}: {seen}; needs {needs[path]}")
-    return list_rows("known", lines)
+    return [("known", line) for line in lines]
 
 
 def _name_servers(failure: FailureGroup, text: str) -> str:
@@ -240,7 +241,7 @@ def _next_step_rows(report: ProgramReport, repro: str, argv: Sequence[str], log_
         elif report.program.runtime == "native":  # with the program, the timeline offers gdb and branches
             rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(repro)} {program}"))
     if repro and report.plan.exploration and report.totals.violations and not report.replay:
-        rows.append(("skip", f"to search past it, add --known {quote_path(repro)}"))
+        rows.append(("skip", f"to search past a bug, add --known {quote_path(repro)}"))
     return rows
 
 

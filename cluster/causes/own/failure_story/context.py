@@ -69,10 +69,9 @@ class Context:
                 self.roles.add_role(event, is_known=is_in_story)
             case events.ProcessChanged(state="down"):
                 self.roles.leaders.pop(event.node, None)
+                self._add_disk_exit(event)
             case events.UnexpectedExit() if event.process in before.nodes:
-                line = StoryLine(event.at_us, "exit", (event.process,), describe_exit(event.process, event))
-                self._stopped_by[event.process] = Fault(line, EXIT, sys.maxsize)
-                self.faults.append(self._stopped_by[event.process])
+                self._add_exit(event.at_us, event.process, describe_exit(event.process, event))
             case events.ProcessChanged(state="starting" | "up") if event.node in self._stopped_by:
                 self._add_recovery(event, before.nodes[event.node].process)
             case traffic.TrafficCounted():
@@ -81,6 +80,19 @@ class Context:
                 self.faults.append(
                     Fault(StoryLine(event.at_us, "fault", (), f"command: {event.text}"), "", event.at_us)
                 )
+
+    def _add_exit(self, at_us: Micros, node: NodeId, text: str) -> None:
+        if (earlier := self._stopped_by.get(node)) and earlier.verb == EXIT:  # this is the same exit, with its details
+            self.faults.remove(earlier)
+        self._stopped_by[node] = Fault(StoryLine(at_us, "exit", (node,), text), EXIT, sys.maxsize)
+        self.faults.append(self._stopped_by[node])
+
+    def _add_disk_exit(self, event: events.ProcessChanged) -> None:
+        """A server may exit after a disk error, so no other event reports that. It can still lose data."""
+        faults = (each for each in self.faults if each.verb == "disk" and event.node in each.line.nodes)
+        is_unexplained = event.reason == "exited" and event.node not in self._stopped_by
+        if is_unexplained and any(each.ended_us >= event.at_us for each in faults):
+            self._add_exit(event.at_us, event.node, f"{event.node} exits during the disk fault")
 
     def _add_plan(self, event: events.FaultPlanChanged, newest: Fault) -> None:
         if newest.is_shaped and not newest.blocked:

@@ -9,9 +9,10 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from cluster.check.violation import UNKNOWN
-from cluster.core.errors import UsageError
-from cluster.external.sim.repros.repro import Program, ProgramRepro, decode_program_repro
-from cluster.external.sim.run.signature import Signature, list_needs
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
+from cluster.external.sim.run.signature import Signature, hash_crash, list_needs
 from cluster.external.sim.setup import parse_lines
 from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.telemetry.script.expectation import CHECK_NAME
@@ -25,11 +26,20 @@ def load_known_failures(paths: Iterable[str], program: Program) -> dict[Signatur
     repros: dict[str, tuple[Signature, ...]] = {}
     for path in paths:
         files = sorted(map(str, Path(path).glob("*.json"))) if os.path.isdir(path) else [path]
-        if not files:
-            raise UsageError(f"--known: the directory {path} has no .json file")
         repros |= {file: _read_signatures(file, program) for file in files}
     others = {signature: file for file, signatures in repros.items() for signature in signatures[1:]}
     return others | {signatures[0]: file for file, signatures in repros.items()}
+
+
+def still_fails(path: str, program: Program) -> bool:
+    """Replay a known failure's repro. If its bug is fixed, whatever matches its signature is another bug."""
+    repro = decode_program_repro(read_input(path, REPRO_BYTES_MAX), path)
+    assert repro is not None
+    try:
+        check_servers(repro, program)
+        return run_program(program.launcher, repro.setup).find(repro.finding.kind) is not None
+    except (UsageError, EnvironmentFailed):  # the servers are no longer those of the repro
+        return False
 
 
 def _read_signatures(path: str, program: Program) -> tuple[Signature, ...]:
@@ -42,7 +52,7 @@ def _read_signatures(path: str, program: Program) -> tuple[Signature, ...]:
         raise UsageError(f"--known: {path} shows a stopped or vacuous run, or a missed `expect`, and no failed check")
     setup = repro.setup
     needs = list_needs([*parse_lines(setup, setup.faults), *parse_lines(setup, setup.script)])
-    signatures = repro.signatures or (Signature(repro.finding.kind, needs),)
+    signatures = repro.signatures or (Signature(repro.finding.kind, needs, hash_crash(repro.finding)),)
     twins = (replace(each, kind=(_TWINS[each.kind[0]], each.kind[1])) for each in signatures if each.kind[0] in _TWINS)
     return (*signatures, *twins)
 

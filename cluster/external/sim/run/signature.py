@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable
 from typing import Final
 
@@ -9,8 +10,9 @@ import msgspec
 
 from cluster.commands import display_command, model
 from cluster.commands.script import ScriptLine
+from cluster.external.lab.checkers import NO_CRASHES
 from cluster.external.lab.durability import DurabilityCheck
-from cluster.external.sim.run.outcome import ProgramOutcome
+from cluster.external.sim.run.outcome import Finding, ProgramOutcome, name_crash
 from cluster.telemetry.script.schedule import executed_command
 from cluster.text.phrases import join_words, pluralize
 
@@ -38,16 +40,16 @@ class Signature(msgspec.Struct, frozen=True, omit_defaults=True):
     Attributes:
         kind: See `Finding.kind`.
         needs: The kinds of fault that are enough for the failure, such as "crash" and "action:compact", sorted.
-        is_late: Whether the writes that failed the durability check came back, as opposed to being lost.
+        symptom: What else differs between bugs of one kind: "late" if missing writes came back, or a crash's error.
     """
 
     kind: tuple[str, str]
     needs: tuple[str, ...]
-    is_late: bool = False
+    symptom: str = ""
 
     def covers(self, other: Signature) -> bool:
         """Return whether this bug could have caused the other failure, which has the same needs or more."""
-        return (self.kind, self.is_late) == (other.kind, other.is_late) and set(self.needs) <= set(other.needs)
+        return (self.kind, self.symptom) == (other.kind, other.symptom) and set(self.needs) <= set(other.needs)
 
     def describe_needs(self) -> str:
         actions = [name.removeprefix(_ACTION) for name in self.needs if name.startswith(_ACTION)]
@@ -81,4 +83,13 @@ def list_needs(lines: Iterable[ScriptLine]) -> tuple[str, ...]:
 
 def sign(outcome: ProgramOutcome, kind: tuple[str, str]) -> Signature:
     """Return the signature of a failure, if it needs every kind of fault in its run."""
-    return Signature(kind, list_needs(outcome.injected), kind[0] == DurabilityCheck.name and not outcome.has_lost_write)
+    finding = outcome.find(kind)
+    is_late = kind[0] == DurabilityCheck.name and not outcome.has_lost_write
+    return Signature(kind, list_needs(outcome.injected), "late" if is_late else hash_crash(finding) if finding else "")
+
+
+def hash_crash(finding: Finding) -> str:
+    """Identify the error of a crash whose code does not name it. The words themselves could be a secret."""
+    if finding.kind != (NO_CRASHES, ""):
+        return ""
+    return hashlib.blake2b(name_crash(finding.evidence, ()).encode(), digest_size=4).hexdigest()

@@ -14,7 +14,7 @@ it.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple, TypeGuard
 
 from msgspec.structs import asdict, replace
@@ -22,13 +22,16 @@ from msgspec.structs import asdict, replace
 from cluster.causes.own.diagnosis import HANG
 from cluster.check.violation import UNKNOWN
 from cluster.commands import model
+from cluster.commands.command import BaseCommand
+from cluster.commands.script import ScriptLine
+from cluster.external.lab.checkers import NO_CRASHES, RECOVERY
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.run.signature import Signature, list_needs, sign
 from cluster.external.sim.search import edits
 from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
 from cluster.external.sim.search.shrink import limit_turns, shrink
-from cluster.external.sim.setup import ProgramSetup
+from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.telemetry.script.expectation import CHECK_NAME
 
 
@@ -52,10 +55,10 @@ def classify_failures(
     while True:
         runs = filter(_is_usable, (outcome, *(rerun for _, rerun in runner.known)))
         failures = ((run, finding) for run in runs for finding in run.findings if finding.kind not in classes)
-        # An `expect` is about the script's faults, which no rerun changes.
+        # An `expect` holds only for the script as it was written.
         failure = next(((run, finding.kind) for run, finding in failures if finding.check != CHECK_NAME), None)
         if failure is None:
-            return classes
+            return {kind: _adopt(each, classes.values()) for kind, each in classes.items()}
         run, kind = failure
         run = _Reduction(runner, run, kind).reduce(known)
         signature = sign(run, kind)
@@ -64,6 +67,15 @@ def classify_failures(
             run = _Reduction(runner, shrink(launcher, run, kind, lambda _: None).best, kind).reduce(known)
             signature = sign(run, kind)
         classes[kind] = Classified(signature, run, known.get(signature, ""))
+
+
+def _adopt(failure: Classified, others: Iterable[Classified]) -> Classified:
+    """Any wrong value can fail these checks too, so they count as their seed's known failure with the same needs."""
+    if failure.known_as or failure.signature.kind[0] not in ("linearizable", "revisions"):
+        return failure
+    causes = (each for each in others if each.known_as and each.signature.kind[0] not in (NO_CRASHES, RECOVERY))
+    known_as = next((each.known_as for each in causes if each.signature.needs == failure.signature.needs), "")
+    return failure._replace(known_as=known_as)
 
 
 def drop_unneeded_kinds(runner: CandidateRunner, shrunk: ProgramOutcome, kind: tuple[str, str]) -> ProgramOutcome:
@@ -103,9 +115,9 @@ class _Reduction:
 
     def _try(self, needs: Collection[str]) -> bool:
         """Continue with the run that has only these kinds of fault, if it fails in the same way."""
+        if set(self._signature.needs) <= set(needs):
+            return True
         setup = _keep_only(self._run.setup, needs)
-        if setup == self._run.setup:
-            return set(self._signature.needs) <= set(needs)  # a script's faults stay
         [run] = self._runner.run_each(iter([Candidate(setup, None, self._turns_max)]))
         kind = self._signature.kind
         if not _is_usable(run) or not run.find(kind):
@@ -113,20 +125,25 @@ class _Reduction:
         if not (signature := sign(run, kind)).covers(self._signature):
             return False
         self._run, self._signature = run, signature
-        return set(signature.needs) <= set(needs)
+        return True
 
 
 def _keep_only(setup: ProgramSetup, needs: Collection[str]) -> ProgramSetup:
-    lines = original = edits.list_faults(setup)
-    edited = setup
+    """Drop the other kinds of fault, also from the script. Without "power", each power loss becomes a crash."""
+
+    def edit(lines: Sequence[ScriptLine]) -> list[ScriptLine]:
+        if "power" not in needs:
+            lines = [replace(line, command=_keep_power_on(line.command)) for line in lines]
+        return [line for line in lines if set(list_needs([line])) <= set(needs)]
+
     if "power" not in needs:
-        lines = [
-            replace(line, command=model.Crash(**asdict(line.command)))
-            if isinstance(line.command, model.Power)
-            else line
-            for line in original
-        ]
         triggers = (replace(each, verb="crash") if each.verb == "power" else each for each in setup.triggers)
-        edited = replace(setup, triggers=tuple(triggers))
-    kept = [line for line in lines if set(list_needs([line])) <= set(needs)]
-    return setup if kept == original else edits.with_faults(edited, kept)
+        setup = replace(setup, triggers=tuple(triggers))
+    script = tuple(line.text for line in edit(parse_lines(setup, setup.script)))
+    return edits.with_faults(replace(setup, script=script), edit(edits.list_faults(setup)))
+
+
+def _keep_power_on(command: BaseCommand) -> BaseCommand:
+    if isinstance(command, model.Repeat):
+        return replace(command, command=_keep_power_on(command.command))
+    return model.Crash(**asdict(command)) if isinstance(command, model.Power) else command

@@ -289,3 +289,9 @@ def test_story_shows_the_rare_milestones_of_the_wrong_server_and_one_action():
     lines = tell("acked", *LOST, *crashes, *action, *routine, *rare, *unrelated)
     assert "5.8 s  action compact n1 runs for 50 ms" in lines
     assert [line for line in lines if ": " in line and " s  " in line] == ["9.0 s  n2: received, then installed"]
+
+
+def test_exit_during_a_disk_fault_is_shown_with_its_restart():
+    exited = replace(process(7000, "down"), reason="exited")
+    lines = tell("acked", *LOST, *fault(1, 6500, 8000, "disk n1 full"), exited, process(8000, "starting"))
+    assert lines[3:5] == ["7.0 s  n1 exits during the disk fault", "8.0 s  n1 restarts"]

@@ -74,13 +74,32 @@ def test_two_bugs_of_one_check_get_two_repros_and_either_can_be_known(sim, capsy
     assert not Path("unused").exists()
 
 
-def test_a_known_power_loss_does_not_hide_a_loss_that_a_plain_crash_causes(sim):
-    plain = ("store.toml", "--for", "4s", "--rate", "10", "--faults", "power")
-    known = list_losses(sim(*plain))[0]["repro"]
-    assert sim(*plain, "--seeds", "0..2", "--known", known)["known"][known]
-    worse = sim(*plain, "--known", known, "--param", "bug=keeps nothing", "--no-shrink", "--out", "worse")
-    assert (worse["exit_code"], worse["known"]) == (1, {known: 0})
+@pytest.mark.parametrize("faults", [("--faults", "power"), ("--script", "script")])
+def test_a_known_power_loss_does_not_hide_a_loss_that_a_plain_crash_causes(sim, faults):
+    Path("script").write_text("at 1 pause store for 100ms\nat 2 every 1s for 1.5s power store for 200ms")
+    plain = ("store.toml", "--for", "4s", "--rate", "10", "--no-shrink", *faults)
+    known = list_losses(sim("store.toml", "--for", "4s", "--rate", "10", "--faults", "power", "--no-shrink"))[0]
+    same = sim(*plain, "--seeds", str(known["seed"]), "--known", known["repro"])
+    assert (same["exit_code"], same["known"]) == (0, {known["repro"]: 1})
+    worse = sim(*plain, "--known", known["repro"], "--param", "bug=keeps nothing", "--out", "worse")
+    assert (worse["exit_code"], worse["known"]) == (1, {known["repro"]: 0})
     assert {tuple(each["needs"]) for each in worse["violations"]} == {("crash",)}
+
+
+def test_a_known_crash_covers_only_its_own_error_and_warns_once_its_repro_passes(sim):
+    server = """
+    workload = "none"
+    param = { error = "lease lost", delay = 1 }
+    server.store.command = ["sh", "-c", "sleep {param.delay}; echo fatal: {param.error} >&2; exit 1"]
+    server.store.ready.command = ["true"]
+    """
+    Path("store.toml").write_text(server)
+    plain = ("store.toml", "--faults", "none", "--seeds", "0", "--no-shrink")
+    known = ("--known", sim(*plain, "--for", "2s")["violations"][0]["repro"], "--out", "other")
+    assert sim(*plain, *known, "--param", "error=disk full")["exit_code"] == 1
+    reports = [sim(*plain, *known, "--param", f"delay={delay}") for delay in (1, 15)]
+    assert [each["exit_code"] for each in reports] == [0, 0]
+    assert ["known_not_reproduced" in str(each["warnings"]) for each in reports] == [False, True]
 
 
 def test_a_released_repro_can_be_known_but_only_for_its_own_program(sim, capsys):
