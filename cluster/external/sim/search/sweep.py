@@ -4,8 +4,8 @@ Invariants:
 - The first seed that runs to its end and every saved repro, except a hang's, have repeated exactly in fresh
   processes. After Ctrl-C, a failure is saved without that check.
 - A vacuous seed never counts as a pass.
-- Each group of failures has one repro file, named after its first seed. It is removed only if shrinking shows that an
-  earlier group has the same bug.
+- Each group of failures has one repro file, named after its first seed. It is removed only if the group is merged into
+  another.
 """
 
 from __future__ import annotations

@@ -83,6 +83,7 @@ class SweepRepros:
     def finish(self) -> None:
         """Shrink and explain each group. After an interrupt, only save what has been achieved."""
         totals = self._totals
+        self._merge_groups()
         # The runs that show a late violation usually have the earlier ones too, which are then nearly shrunk as well.
         waiting = sorted(totals.groups.values(), key=lambda group: -group.first.violated_us.get(group.kind[0], 0))
         try:
@@ -93,13 +94,17 @@ class SweepRepros:
             totals.interrupted = True
         for group in waiting:
             group.smallest = group.first  # its file is ready
-        if not totals.interrupted and not totals.divergence:
-            for group in totals.merge_duplicates():
-                with suppress(OSError):  # it is then only a second repro of the same bug
-                    Path(group.repro).unlink()
+        self._merge_groups()
         for group in totals.groups.values():
             if totals.interrupted and not totals.divergence and not group.is_repro_current:
                 self._save_interrupted(group)
+
+    def _merge_groups(self) -> None:
+        if self._totals.interrupted or self._totals.divergence:  # a group's file may not have its smallest run
+            return
+        for group in self._totals.merge_groups():
+            with suppress(OSError):  # it is then only a second repro of the same bug
+                Path(group.repro).unlink()
 
     def _save_interrupted(self, group: FailureGroup) -> None:
         """Save the smallest run so far. After a second interrupt, keep the file as it is."""

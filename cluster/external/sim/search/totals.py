@@ -328,22 +328,30 @@ class ProgramTotals(BaseTotals):
 
     def _choose_key(self, failure: Classified) -> tuple[str, ...]:
         signature = failure.signature
-        others = {group.signature: key for key, group in self.groups.items() if group.kind == signature.kind}
-        nearest = max((each for each in others if each.covers(signature)), key=lambda e: len(e.needs), default=None)
-        if nearest is not None and (nearest == signature or len(others) >= _GROUPS_PER_KIND):
-            return others[nearest]
-        return (*signature.kind, str(failure.run.setup.seed)) if others else signature.kind
+        others = {key: group for key, group in self.groups.items() if group.kind == signature.kind}
+        return _find_host(signature, others) or (
+            (*signature.kind, str(failure.run.setup.seed)) if others else signature.kind
+        )
 
-    def merge_duplicates(self) -> list[FailureGroup]:
-        """Remove and return each group that shrinking has shown to have the signature of an earlier one."""
-        originals: dict[Signature, FailureGroup] = {}
+    def merge_groups(self) -> list[FailureGroup]:
+        """Remove and return the groups that later seeds or shrinking have made redundant. The first of a kind stays."""
         removed = []
-        for key, group in sorted(self.groups.items(), key=lambda item: item[1].first.setup.seed):
-            if (original := originals.setdefault(group.signature, group)) is not group:
-                original.count += group.count
-                original.seeds = sorted(original.seeds + group.seeds)[:FAILURES_MAX]
+        later = [(key, group) for key, group in self.groups.items() if key != group.kind]
+        for key, group in sorted(later, key=lambda item: (len(item[1].signature.needs), item[1].seeds), reverse=True):
+            others = {name: each for name, each in self.groups.items() if each.kind == group.kind and name != key}
+            if host := self.groups.get(_find_host(group.signature, others)):
+                host.count += group.count
+                host.seeds = sorted(host.seeds + group.seeds)[:FAILURES_MAX]
                 removed.append(self.groups.pop(key))
         return removed
+
+
+def _find_host(signature: Signature, groups: Mapping[tuple[str, ...], FailureGroup]) -> tuple[str, ...]:
+    """Return the key of the group in which a failure belongs, among those of its kind, or () if it needs its own."""
+    keys = [key for key, group in groups.items() if group.signature.covers(signature)]
+    nearest = max(keys, key=lambda key: len(groups[key].signature.needs), default=())
+    is_host = nearest and (groups[nearest].signature == signature or len(groups) >= _GROUPS_PER_KIND)
+    return nearest if is_host else ()
 
 
 def _strikes_leader(setup: ProgramSetup) -> bool:

@@ -123,3 +123,17 @@ def test_an_interrupt_while_a_failure_is_classified_still_saves_it(sim, monkeypa
     report = sim(*SEARCH, *SEEDS)
     assert (report["interrupted"], report["seeds"]) == (True, 1)
     assert Path(report["violations"][0]["repro"]).exists()
+
+
+def test_a_fragile_bug_keeps_three_repros_of_which_the_first_is_one(sim, monkeypatch):
+    """Each seed is classified as if all reruns had missed the bug, so it keeps all of its kinds of fault."""
+    monkeypatch.setattr("cluster.external.sim.search.needs._Reduction._try", lambda *_: False)
+    server = 'workload = "none"\nserver.store.command = ["sh", "-c", "sleep 0.3; echo fatal: broken >&2; exit 1"]\n'
+    actions = "".join(f'server.store.action.{name}.command = ["true"]\n' for name in "abc")
+    Path("store.toml").write_text(f'{server}server.store.ready.command = ["true"]\n{actions}')
+    report = sim("store.toml", "--explore", "1h", "--for", "4s", "--seeds", "0..19", "--no-shrink", "--jobs", "1")
+    failures = report["violations"]
+    assert (len(failures), failures[0]["needs"]) == (3, [])
+    assert sorted(seed for each in failures for seed in each["seeds"]) == list(range(20))
+    assert {each["repro"] for each in failures} == set(map(str, Path().glob("repro-*.json")))
+    assert any(each["repro"].endswith("-0.json") for each in failures)
