@@ -32,7 +32,9 @@ from cluster.external.sim.search import edits
 from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
 from cluster.external.sim.search.shrink import limit_turns, shrink
 from cluster.external.sim.setup import ProgramSetup, parse_lines
+from cluster.external.targets import kind_of
 from cluster.telemetry.script.expectation import CHECK_NAME
+from cluster.telemetry.script.schedule import executed_command
 
 
 class Classified(NamedTuple):
@@ -53,7 +55,9 @@ def classify_failures(
     runner = CandidateRunner(launcher)  # one bug often fails several checks, which then share their reruns
     classes: dict[tuple[str, str], Classified] = {}
     while True:
-        runs = filter(_is_usable, (outcome, *(rerun for _, rerun in runner.known)))
+        # Without a line of its script, even a correct system may fail.
+        reruns = (rerun for candidate, rerun in runner.known if candidate.setup.script == outcome.setup.script)
+        runs = filter(_is_usable, (outcome, *reruns))
         failures = ((run, finding) for run in runs for finding in run.findings if finding.kind not in classes)
         # An `expect` holds only for the script as it was written.
         failure = next(((run, finding.kind) for run, finding in failures if finding.check != CHECK_NAME), None)
@@ -117,15 +121,23 @@ class _Reduction:
         """Continue with the run that has only these kinds of fault, if it fails in the same way."""
         if set(self._signature.needs) <= set(needs):
             return True
-        setup = _keep_only(self._run.setup, needs)
+        kind, before = self._signature.kind, self._run.setup
+        setup = _keep_only(before, needs)
+        # A server file's own check may demand what a scripted action does, and would then fail for another reason.
+        is_custom = kind[0] in kind_of(setup.options.servers).checks
+        if is_custom and _count_scripted_actions(setup) < _count_scripted_actions(before):
+            return False
         [run] = self._runner.run_each(iter([Candidate(setup, None, self._turns_max)]))
-        kind = self._signature.kind
         if not _is_usable(run) or not run.find(kind):
             return False
         if not (signature := sign(run, kind)).covers(self._signature):
             return False
         self._run, self._signature = run, signature
         return True
+
+
+def _count_scripted_actions(setup: ProgramSetup) -> int:
+    return sum(isinstance(executed_command(line.command), model.Action) for line in parse_lines(setup, setup.script))
 
 
 def _keep_only(setup: ProgramSetup, needs: Collection[str]) -> ProgramSetup:

@@ -137,3 +137,17 @@ def test_a_fragile_bug_keeps_three_repros_of_which_the_first_is_one(sim, monkeyp
     assert sorted(seed for each in failures for seed in each["seeds"]) == list(range(20))
     assert {each["repro"] for each in failures} == set(map(str, Path().glob("repro-*.json")))
     assert any(each["repro"].endswith("-0.json") for each in failures)
+
+
+def test_a_scripted_action_stays_if_the_check_would_also_fail_without_it(sim):
+    server = """
+    workload = "none"
+    server.store.command = ["sleep", "1000"]
+    server.store.ready.command = ["true"]
+    server.store.action.migrate.command = ["sh", "-c", "echo 1 > {data}/version"]
+    check.migrated = { command = ["grep", "2", "{store.data}/version"], precheck = false }
+    """
+    Path("store.toml").write_text(server)
+    Path("script").write_text("at 1 action migrate store\nat 2 pause store for 100ms")
+    [failure] = sim(*SEARCH[:3], "--script", "script", "--seeds", "0", "--no-shrink")["violations"]
+    assert (failure["needs"], list_verbs(failure)) == (["action:migrate"], ["action"])
