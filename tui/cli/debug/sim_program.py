@@ -20,9 +20,9 @@ from cluster.external.lab.options import parse_clients, parse_nodes
 from cluster.external.sim.driver import record_into
 from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
-from cluster.external.sim.repros.known import load_known_failures, still_fails
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
 from cluster.external.sim.run.state_options import parse_state_options
+from cluster.external.sim.search.known import load_known_failures, still_fails
 from cluster.external.sim.search.recheck import recheck
 from cluster.external.sim.search.report import ProgramReport, build_program_report
 from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program

@@ -1,4 +1,4 @@
-"""Reads the repros that `sim --known` names."""
+"""Reads and replays the repros that `sim --known` names."""
 
 from __future__ import annotations
 
