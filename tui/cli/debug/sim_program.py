@@ -22,7 +22,7 @@ from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
 from cluster.external.sim.run.state_options import parse_state_options
-from cluster.external.sim.search.known import load_known_failures, still_fails
+from cluster.external.sim.search.known import load_known_failures
 from cluster.external.sim.search.recheck import recheck
 from cluster.external.sim.search.report import ProgramReport, build_program_report
 from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
@@ -253,7 +253,10 @@ def _sweep(
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)
     report = build_program_report(program.identity, plan, totals, len(seeds))
-    report.warnings += _list_known_warnings(program, report)
+    advice = "so the failures that matched it may be another bug; search without it"
+    report.warnings += [
+        RunWarning("known_not_reproduced", f"{path} no longer fails, {advice}") for path in totals.fixed_repros
+    ]
     save_failure_pages(ctx, program, report)
     if options["page"] and not report.page and not totals.groups and not totals.interrupted:
         report.page = save_rerun_page(ctx, program, choose_setup(plan, seeds[0]), options["page"])
@@ -272,16 +275,6 @@ def _sweep(
     if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and is_early:
         report.notes.append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
     return report
-
-
-def _list_known_warnings(program: Program, report: ProgramReport) -> list[RunWarning]:
-    seen = [] if report.totals.interrupted else [path for path, count in report.count_known().items() if count]
-    advice = "so the failures that matched it may be another bug; search without it"
-    return [
-        RunWarning("known_not_reproduced", f"{path} no longer fails, {advice}")
-        for path in seen
-        if not still_fails(path, program)
-    ]
 
 
 def _load_repro(ctx: click.Context) -> ProgramRepro:

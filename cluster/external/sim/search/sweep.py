@@ -41,6 +41,7 @@ from cluster.external.sim.runtimes.native.launch import ServerRuntime
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import wait_for_recovery
+from cluster.external.sim.search.known import still_fails
 from cluster.external.sim.search.needs import Classified, classify_failures
 from cluster.external.sim.search.sweep_repros import SweepRepros
 from cluster.external.sim.search.totals import VACUOUS_KINDS, FailureGroup, ProgramTotals, was_stopped
@@ -175,6 +176,10 @@ def sweep_program(
             repros.finish()
         if vacuous is not None:
             totals.quote_vacuous(vacuous.smallest)
+        for path in () if totals.interrupted else sorted(totals.known_counts):
+            totals.begin(f"replaying the known failure {path}")
+            if not still_fails(path, program):
+                totals.fixed_repros.append(path)
     except KeyboardInterrupt:
         totals.interrupted = True
     if totals.interrupted:

@@ -125,6 +125,19 @@ def test_an_interrupt_while_a_failure_is_classified_still_saves_it(sim, monkeypa
     assert Path(report["violations"][0]["repro"]).exists()
 
 
+def test_an_interrupt_while_a_known_failure_is_replayed_keeps_the_report(sim, monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    server = 'workload = "none"\nserver.store.command = ["sh", "-c", "sleep 0.3; echo fatal: broken >&2; exit 1"]\n'
+    Path("store.toml").write_text(f'{server}server.store.ready.command = ["true"]\n')
+    plain = ("store.toml", "--faults", "none", "--for", "1s", "--seeds", "0", "--no-shrink")
+    repro = sim(*plain)["violations"][0]["repro"]
+    monkeypatch.setattr("cluster.external.sim.search.known.run_program", interrupt)
+    report = sim(*plain, "--known", repro)
+    assert (report["interrupted"], report["known"]) == (True, {repro: 1})
+
+
 def test_a_fragile_bug_keeps_three_repros_of_which_the_first_is_one(sim, monkeypatch):
     """Each seed is classified as if all reruns had missed the bug, so it keeps all of its kinds of fault."""
     monkeypatch.setattr("cluster.external.sim.search.needs._Reduction._try", lambda *_: False)
