@@ -46,7 +46,7 @@ def test_server_must_rewrite_or_exit_after_a_failed_sync(run, response, fails):
 
 
 @pytest.mark.parametrize(
-    ("command", "losers"), [("cat {b.data}/f >/tmp/f", "n1 n2"), ("sync", "n2"), ("echo >{b.data}/f", "n1")]
+    ("command", "losers"), [("cat {b.data}/f >/tmp/b-copy", "n1 n2"), ("sync", "n2"), ("echo >{b.data}/f", "n1")]
 )
 def test_action_syncs_only_the_disks_that_it_changes(run, monkeypatch, command, losers):
     monkeypatch.setattr("cluster.external.sim.disk.machine._KEEP_CHANCES", (0,))
