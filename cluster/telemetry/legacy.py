@@ -8,8 +8,7 @@ There are two entry points:
 - `upgrade_event`, for the lab events in a recording.
 - `upgrade_report`, for the Raft events in a live or recorded debugger trace (see the module `turn_reports`).
 
-This is the only module that parses message text. Its patterns are the wording of the older releases, and must not
-follow later changes to the messages. If no pattern matches:
+The patterns are the wording of the older releases, and must not follow later changes to the messages. If none matches:
 - A role change or vote keeps `cause=None`.
 - A violation's `ViolationDetail` lists only the nodes that are named in the text.
 - A command's outcome is derived from its `ok` flag.

@@ -82,7 +82,7 @@ RUNS = (
     ),
 )
 
-# In the order of the table in docs/guides/reading-the-screen.md.
+# The parts of the home screen, from top to bottom.
 _PARTS = (
     r"\d nodes",
     r"★ n\d leads term \d+",
