@@ -28,9 +28,9 @@ def environment(runtime: Path, **more: str) -> dict[str, str]:
 
 
 def faultline(
-    runtime: Path, *arguments: str, stdin: bytes = b"", within_s: float = DEADLINE_S, **more: str
+    runtime: Path, *arguments: str, stdin: bytes = b"", within_s: float | None = None, **more: str
 ) -> subprocess.CompletedProcess[str]:
-    """Run a faultline command to completion and capture its output."""
+    """Run a faultline command and capture its output. The test's timeout, which follows its priority, ends a hang."""
     done = subprocess.run(
         [sys.executable, "-P", "-m", "tui", *arguments],
         input=stdin,
