@@ -176,10 +176,7 @@ def sweep_program(
             repros.finish()
         if vacuous is not None:
             totals.quote_vacuous(vacuous.smallest)
-        for path in () if totals.interrupted else sorted(totals.known_counts):
-            totals.begin(f"replaying the known failure {path}")
-            if not still_fails(path, program):
-                totals.fixed_repros.append(path)
+        _replay_known_failures(program, totals)
     except KeyboardInterrupt:
         totals.interrupted = True
     if totals.interrupted:
@@ -198,6 +195,13 @@ def _count_seed(launcher: Launcher, result: _SeedResult, totals: ProgramTotals) 
             classes = classify_failures(launcher, outcome, totals.known)
     finally:  # an interrupt must not lose the failure
         totals.add(outcome, classes or {})
+
+
+def _replay_known_failures(program: Program, totals: ProgramTotals) -> None:
+    for path in () if totals.interrupted else sorted(totals.known_counts):
+        totals.begin(f"replaying the known failure {path}")
+        if not still_fails(path, program):
+            totals.fixed_repros.append(path)
 
 
 def _reject_unusable_code(outcome: ProgramOutcome, totals: ProgramTotals, *, is_first: bool) -> None:

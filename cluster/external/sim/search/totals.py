@@ -142,7 +142,7 @@ class ProgramTotals(BaseTotals):
     groups: dict[tuple[str, ...], FailureGroup] = msgspec.field(default_factory=dict)
     known: Mapping[Signature, str] = msgspec.field(default_factory=dict)
     known_counts: Counter[str] = msgspec.field(default_factory=Counter)
-    fixed_repros: list[str] = []
+    fixed_repros: list[str] = msgspec.field(default_factory=list)
     known_seeds: int = 0
     divergence: Divergence | None = None
     stopped_seeds: int = 0
