@@ -126,6 +126,8 @@ class IncidentShot(NamedTuple):
 INCIDENT_SHOTS = (IncidentShot("incident", "stale-lock-holder", MEDIUM, 7),)
 
 _HAS_LEADER = r"(?s)★ LEADER.*q Quit"
+# The texts at which the speaker presses `n`, up to the lesson, which shows both runs.
+_DEMO_STOPS = ("the broken run", "fixes · this run has finished", "the fixed run", "lesson · this run has finished")
 # The texts at which the speaker presses `n`, up to the step in which n5 is rejected.
 _FIGURE_8_STOPS = ("‖ end", "find out", r"\(b\) ", "n1 leads term 4", "#2(.*x=2){3}", "find out", r"\(c\) ")
 
@@ -134,7 +136,12 @@ TERMINAL_SHOTS = (
     TerminalShot("drill", "drill stale-lock-holder --seed 7", (Cue("PAGE", 1),)),
     TerminalShot("server-drill", "drill postgres --cause bad_release --seed 1", (Cue("PAGE", 3),)),
     TerminalShot("server-failure", "sim redis", (Cue("verdict +VIOLATION", 1),), size=(100, 17)),
-    TerminalShot("demo", "demo --only stale-lock-holder", (Cue("Next", 1, "n"), Cue("✖ 10 customers", 1))),
+    TerminalShot(
+        "demo",
+        "demo --only stale-lock-holder",
+        (*(Cue(text, 1, "n") for text in _DEMO_STOPS), Cue(r"The fix \(", 1)),
+        size=(120, 32),
+    ),
     TerminalShot(
         "talk",
         "talk raft-safety --at 3",
