@@ -28,7 +28,7 @@ ENDINGS = {
 WITH_FAST_PROGRESS = """
 from unittest.mock import patch
 from tui.cli import main
-with patch("tui.cli.debug.sweep_progress._PROGRESS_INTERVAL_S", 0.1):
+with patch("tui.cli.debug.sweep_progress._LOG_INTERVAL_S", 0.5):
     main()
 """
 ENDLESS_SWEEP = [sys.executable, "-P", "-c", WITH_FAST_PROGRESS, "sim", "--steps", "2000", "--seeds", "0..9999999"]

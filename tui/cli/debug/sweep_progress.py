@@ -16,7 +16,8 @@ from cluster.runtime.standard_streams import TerminalText
 from cluster.sweep.totals import BaseTotals
 from tui.cli.exits import GOOD, print_error
 
-_PROGRESS_INTERVAL_S = 2.0
+_ESTIMATE_AFTER_S = 2.0  # until then, starting the workers distorts the estimate of the remaining time
+_LOG_INTERVAL_S = 10.0
 _TERMINAL_INTERVAL_S = 0.2
 _QUIET_INTERVAL_S = 60.0  # in a log, more frequent lines would bury the story of a failure
 _REPEATED_SIGNAL_S = 1.0
@@ -34,7 +35,7 @@ class Progress:
         self._shown_s = time.monotonic()
         self._line_shown = False
         self._preview_height = 0  # the lines above the progress line that the report will replace
-        self._log_interval_s = _PROGRESS_INTERVAL_S * 5
+        self._log_interval_s = _LOG_INTERVAL_S
         self._is_terminal = sys.stderr.isatty()
         self._advised = native.STATE in (native.USED, native.OFF)
         self._lock = threading.Lock()  # `refresh` writes from another thread
@@ -46,7 +47,7 @@ class Progress:
         if not self._is_due():
             return
         left_s = totals.wall_s * (self._seeds - totals.seed_count) / max(1, totals.seed_count)
-        if not self._advised and totals.wall_s > _PROGRESS_INTERVAL_S and left_s > SUGGEST_COMPILE_REMAINING_S:
+        if not self._advised and totals.wall_s > _ESTIMATE_AFTER_S and left_s > SUGGEST_COMPILE_REMAINING_S:
             self._advised = True
             self.end()
             print_error(

@@ -344,7 +344,7 @@ def test_error_is_one_line(sim, arguments, code, text):
 def test_ended_sweep_leaves_no_process_or_file(tmp_path, ending):
     temporary = tmp_path / "tmp"
     temporary.mkdir()
-    main = "from tui.cli import main; from tui.cli.debug import sweep_progress as p; p._PROGRESS_INTERVAL_S = 0; main()"
+    main = "from tui.cli import main; from tui.cli.debug import sweep_progress as p; p._LOG_INTERVAL_S = 0; main()"
     command = [sys.executable, "-P", "-c", main, "sim", *NODE, *SMALL, "--seeds", "0..999999", "--jobs", "2"]
     variables = environment(tmp_path) | {"TMPDIR": str(temporary)}
     pipe = subprocess.PIPE
