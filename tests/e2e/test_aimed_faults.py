@@ -10,10 +10,12 @@ import pytest
 import faultline
 from tests.cluster.external.proxy.network import until
 from tests.cluster.external.sim.servers.rig import python_table
+from tests.e2e import cli_process
 from tests.e2e.shop import CHARGED_ONCE, check_table
 from tests.e2e.test_servers import finish, start_text
 from tests.tui.modes.own.test_servers import UI
 from tests.tui.row_text import joined_text
+from tui.cli.own.examples import EXAMPLES_DIR
 from tui.modes.own.panes import narrator, requests
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
@@ -74,6 +76,18 @@ async def test_lost_response_and_crash_each_repeat_the_request_that_they_struck(
     assert [order for order in dict.fromkeys(charges) if charges.count(order) > 1] == struck
     assert len(struck) == 2
     assert view.checks["charged-once"].state == "violated"
+
+
+def test_report_tells_the_story_of_a_lost_response(runtime, tmp_path):
+    script = tmp_path / "lost.txt"
+    script.write_text('at 0.5 lose-response checkout after "POST /charges"')
+    shop = str(EXAMPLES_DIR / "shop.toml")
+    done = cli_process.faultline(runtime, "own", shop, "--headless", "--script", str(script), "--for", "3s")
+    assert (done.returncode, "cannot save" in done.stderr) == (1, False)
+    order = re.match(r"VIOLATION  order (A\d+) was charged 2 times", done.stdout)[1]
+    request = f'checkout to payments: POST /charges {{"order": "{order}"}} → 201 Created'
+    loss = "the response to checkout is lost, and that connection is reset"
+    assert [line.partition(" s  ")[2] for line in done.stdout.splitlines()[1:4]] == [request, loss, request]
 
 
 async def test_fault_that_never_strikes_makes_the_run_vacuous(tmp_path):

@@ -85,13 +85,13 @@ class AimedFaults:
     def strike(self, report: control.FaultTriggered) -> None:
         lab = self._lab
         command, issuer, text = self._waiting.pop(report.request_id)
-        command = replace(command, targets=(report.node,))
+        command = replace(command, targets=(report.node,), after="")
         self._announce()
         if isinstance(command, model.LoseResponse):  # the proxy has already acted, even if this was just cancelled
             began_us = lab.injector.report_instant(command, issuer, text).at_us
         else:
             try:
-                began_us = self._stop_process(replace(command, after=""), issuer, text, report)
+                began_us = self._stop_process(command, issuer, text, report)
             except UsageError as error:
                 lab.router.send(control.ReleaseResponses(report.request_id))
                 lab.checkers.idle_faults.record_aimed(text, str(error))

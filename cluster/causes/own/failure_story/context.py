@@ -175,7 +175,7 @@ class Context:
         if nodes and verb in PREDICATES:
             text = f"{self._name_subjects(nodes)} {format_predicate(verb, len(nodes))}"
         elif verb == "lose-response":
-            text = f"the response to {nodes[0]} is lost, and that connection is reset"
+            text = f"the response to {began.targets[0]} is lost, and that connection is reset"
         else:
             text = describe_action(self.view, Entry(ActionKind.FAULT, began.at_us, command))
             text = f"{text} runs" if verb == "action" else f"fault: {text}"
