@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -123,9 +124,12 @@ class Journal:
         old = self._states.get(new.node, new)
         known = old.known & new.known
         if "log" in known and (lost := old.log.find_deleted(new.log)):
-            entries = f"entry {lost[0]}" if len(lost) == 1 else f"entries {lost[0]}–{lost[-1]}"
-            number = self._append_lines.get(new.node, {}).get(lost[0], old.at_us)
-            change, lack = f"appends entry {lost[0]}", entries
+            append_lines = self._append_lines.get(new.node, {})
+            number = append_lines.get(lost[0], old.at_us)
+            # A violation can cite any of the lost entries, so this line accounts for all of them.
+            later = [index for index in lost if append_lines.get(index, number) != number]
+            change, lack = f"appends {_name_entries(lost[: len(lost) - len(later)])}", _name_entries(lost)
+            change += f", and later {_name_entries(later)}" if later else ""
         elif (
             old.vote and "voted_for" in known and new.term <= old.term and (new.term, new.vote) != (old.term, old.vote)
         ):
@@ -228,3 +232,7 @@ def _summarize(state: RaftState) -> str:
     if "commit" in state.known:
         parts.append(f"commit {state.commit}")
     return ", ".join(parts)
+
+
+def _name_entries(indexes: Sequence[int]) -> str:
+    return f"entry {indexes[0]}" if len(indexes) == 1 else f"entries {indexes[0]}–{indexes[-1]}"

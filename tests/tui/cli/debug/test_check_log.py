@@ -147,6 +147,18 @@ def test_restart_that_loses_an_entry_is_a_warning_and_explains_a_violation(check
     assert "line 10  S1 restarts without entry 1" in out
 
 
+@pytest.mark.parametrize(
+    ("logs", "expected"),
+    [([[1, 1, 1]], "entries 1–3"), ([[1], [1, 1], [1, 1, 1]], "entry 1, and later entries 2–3")],
+)
+def test_every_entry_that_a_restart_loses_is_shown_being_appended(check, logs, expected):
+    appends = [state(node, role, 1, 0, log=log) for log in logs for node, role in enumerate(("leader", "follower"))]
+    _, out = check([*election(log=[], commit=0), *appends, state(1, "follower", 1, 0, life=2, log=[], commit=0)])
+    append, restart = (line.strip() for line in out.splitlines()[1:3])
+    assert append == f"line 8  S1 appends {expected}"
+    assert restart.endswith("S1 restarts without entries 1–3")
+
+
 @pytest.mark.parametrize(("life", "expected"), [(1, 1), (0, 0)])
 def test_copies_are_counted_only_if_lines_name_instances(check, life, expected):
     lines = [*election(life=life, log=[], commit=0), state(0, "leader", 1, 0, life=life, log=[1], commit=1)]
