@@ -63,6 +63,9 @@ def test_talk_without_a_name_lists_the_talks(capsys: Capture) -> None:
         ("drill redis --servers etcd", "--servers cannot be combined with SLUG"),
         ("own etcd -n 3", "does not apply to a server file"),
         ("own --bin etcd", "program not found"),
+        ("own reddis", "did you mean the shipped server file 'redis'?"),
+        ("sim ectd", "did you mean the shipped server file 'etcd'?"),
+        ("sim raft", "raft is neither in the current directory nor on PATH"),
         ("own ./etcd.toml", "etcd.toml"),
     ],
 )

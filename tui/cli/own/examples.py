@@ -5,6 +5,7 @@ Invariant: no existing file is overwritten.
 
 from __future__ import annotations
 
+import difflib
 import os
 import re
 import shlex
@@ -87,6 +88,7 @@ SERVER_NAMES = tuple(name for name, _, _ in SERVERS)
 # What the real programs print as their version. Redis has no program with the name of its server files.
 _SERVER_VERSION = re.compile(rb"etcd Version: |Consul v|Agent Protocol: |patroni \d|postgres \(PostgreSQL\)")
 _SERVER_MODULE = rb"^module (go\.etcd\.io/etcd|github\.com/hashicorp/consul)(/v\d+)?$"
+_TYPO_SIMILARITY_MIN = 0.75  # one wrong letter in four, so that `raft` is not taken for `serf`
 _VERSION_TIMEOUT_S = 10  # Patroni takes a few seconds on a busy machine
 
 
@@ -94,6 +96,9 @@ def find_shipped_server(word: str, command: str = "own") -> str | None:
     """Return the path of the shipped server file for `etcd` or `etcd.toml`, unless that is a user's file or program."""
     name = word.lower().removesuffix(".toml").replace("postgresql", "postgres")
     is_file = os.path.lexists(word) and not os.path.isdir(word)
+    if name not in SERVER_NAMES and word.isalpha() and not (os.path.lexists(word) or shutil.which(word)):
+        for close in difflib.get_close_matches(name, SERVER_NAMES, n=1, cutoff=_TYPO_SIMILARITY_MIN):
+            raise UsageError(f"program not found: {word}; did you mean the shipped server file {close!r}?")
     if name not in SERVER_NAMES or is_file or (shutil.which(word) and not _is_real_server(word)):
         return None
     if _is_go_node(Path(word)):
