@@ -86,6 +86,8 @@ class Progress:
             print(text, file=sys.stderr, flush=True)
             if self._is_terminal and os.environ.get("TERM") != "dumb":
                 self._preview_height = text.count("\n") + 1
+            else:
+                print(file=sys.stderr, flush=True)  # the report may follow in the same log
 
     def _erase(self) -> None:
         if self._line_shown:

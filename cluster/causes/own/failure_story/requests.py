@@ -206,7 +206,8 @@ class RequestStory:
             for shape, request in match.items():
                 if 2 * counts[shape] > len(siblings):
                     source = self._names.get(request.source, request.source)
-                    return f" For {sibling}, {source} also sent `{self._abridge(shape, _RESULT_CHARS_MAX)}`."
+                    sent = f"{source} also sent `{self._abridge(shape, _RESULT_CHARS_MAX)}`"
+                    return f" For similar IDs, such as {sibling}, {sent}, but not for {self._id}."
         return ""
 
     def _list_takeover(self, fault: Fault) -> list[RequestRecord]:

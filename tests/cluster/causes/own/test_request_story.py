@@ -16,7 +16,10 @@ REQUESTS = [
 
 @pytest.mark.parametrize(
     ("skipped", "ending", "conclusion"),
-    [(0, ", never committed", "For 101, api also sent `XADD events`."), (1, "", "Some requests were not recorded.")],
+    [
+        (0, ", never committed", "For similar IDs, such as 101, api also sent `XADD events`, but not for 102."),
+        (1, "", "Some requests were not recorded."),
+    ],
 )
 def test_missing_request_is_named_only_if_none_was_skipped(skipped, ending, conclusion):
     records = tuple(
