@@ -140,6 +140,8 @@ async def test_acknowledged_writes_survive_sigkill(run_dir: Path, supervisor: Su
         since = len(supervisor.events)
         await supervisor.wait_for_event("role", lambda e: e.role == "leader", since)
         client = Connection("c1", spec.ports["n1"], spec.secret)
+        # Connect first. Writes that still wait for the connection are not sent before the kill, and rightly fail.
+        assert (await client.request(Get("unused"), 5 * SECOND)).outcome == "ok"
         for key, value in acked.items():
             assert (await client.request(Get(key), 5 * SECOND)).value == value
         batch = {f"{epoch}/{number}": f"{epoch}.{number}" for number in range(40)}
