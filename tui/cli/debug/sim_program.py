@@ -253,10 +253,7 @@ def _sweep(
     if totals.write_error:
         print_error(totals.write_error, ENVIRONMENT)
     report = build_program_report(program.identity, plan, totals, len(seeds))
-    advice = "so the failures that matched it may be another bug; search without it"
-    report.warnings += [
-        RunWarning("known_not_reproduced", f"{path} no longer fails, {advice}") for path in totals.fixed_repros
-    ]
+    report.warnings += [RunWarning("known_not_reproduced", text) for text in totals.known_warnings]
     save_failure_pages(ctx, program, report)
     if options["page"] and not report.page and not totals.groups and not totals.interrupted:
         report.page = save_rerun_page(ctx, program, choose_setup(plan, seeds[0]), options["page"])

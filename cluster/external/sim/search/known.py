@@ -31,15 +31,20 @@ def load_known_failures(paths: Iterable[str], program: Program) -> dict[Signatur
     return others | {signatures[0]: file for file, signatures in repros.items()}
 
 
-def still_fails(path: str, program: Program) -> bool:
-    """Replay a known failure's repro. If its bug is fixed, whatever matches its signature is another bug."""
+def replay_known(path: str, program: Program) -> str:
+    """Replay a known failure's repro. Return a warning, or "" if it still fails.
+
+    If its bug is fixed, whatever matches its signature is another bug.
+    """
     repro = decode_program_repro(read_input(path, REPRO_BYTES_MAX), path)
     assert repro is not None
     try:
         check_servers(repro, program)
-        return run_program(program.launcher, repro.setup).find(repro.finding.kind) is not None
-    except (UsageError, EnvironmentFailed):  # the servers are no longer those of the repro
-        return False
+        if run_program(program.launcher, repro.setup).find(repro.finding.kind):
+            return ""
+    except (UsageError, EnvironmentFailed) as error:
+        return f"{path} cannot be replayed, so the failures that matched it may be another bug: {error}"
+    return f"{path} no longer fails, so the failures that matched it may be another bug; search without it"
 
 
 def _read_signatures(path: str, program: Program) -> tuple[Signature, ...]:

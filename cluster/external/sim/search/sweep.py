@@ -41,7 +41,7 @@ from cluster.external.sim.runtimes.native.launch import ServerRuntime
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import wait_for_recovery
-from cluster.external.sim.search.known import still_fails
+from cluster.external.sim.search.known import replay_known
 from cluster.external.sim.search.needs import Classified, classify_failures
 from cluster.external.sim.search.sweep_repros import SweepRepros
 from cluster.external.sim.search.totals import VACUOUS_KINDS, FailureGroup, ProgramTotals, was_stopped
@@ -200,8 +200,8 @@ def _count_seed(launcher: Launcher, result: _SeedResult, totals: ProgramTotals) 
 def _replay_known_failures(program: Program, totals: ProgramTotals) -> None:
     for path in () if totals.interrupted else sorted(totals.known_counts):
         totals.begin(f"replaying the known failure {path}")
-        if not still_fails(path, program):
-            totals.fixed_repros.append(path)
+        if warning := replay_known(path, program):
+            totals.known_warnings.append(warning)
 
 
 def _reject_unusable_code(outcome: ProgramOutcome, totals: ProgramTotals, *, is_first: bool) -> None:

@@ -108,7 +108,7 @@ class ProgramTotals(BaseTotals):
     Attributes:
         groups: The first group of each kind has that kind as its key. The others also have their first seed.
         known, known_counts: The repro of each known failure, and in how many seeds it was seen.
-        fixed_repros: The known failures' repros that some seed has matched, but that no longer fail.
+        known_warnings: One for each known failure that some seed has matched, but that its repro does not show.
         known_seeds: The number of seeds that had only known failures. They are not among `violating_seeds`.
         stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
         hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
@@ -142,7 +142,7 @@ class ProgramTotals(BaseTotals):
     groups: dict[tuple[str, ...], FailureGroup] = msgspec.field(default_factory=dict)
     known: Mapping[Signature, str] = msgspec.field(default_factory=dict)
     known_counts: Counter[str] = msgspec.field(default_factory=Counter)
-    fixed_repros: list[str] = msgspec.field(default_factory=list)
+    known_warnings: list[str] = msgspec.field(default_factory=list)
     known_seeds: int = 0
     divergence: Divergence | None = None
     stopped_seeds: int = 0

@@ -100,6 +100,12 @@ def test_a_known_crash_covers_only_its_own_error_and_warns_once_its_repro_passes
     reports = [sim(*plain, *known, "--param", f"delay={delay}") for delay in (1, 15)]
     assert [each["exit_code"] for each in reports] == [0, 0]
     assert ["known_not_reproduced" in str(each["warnings"]) for each in reports] == [False, True]
+    assert "no longer fails" in str(reports[1]["warnings"])
+    Path("store.toml").write_text(server + 'server.store.ports = ["client"]')
+    changed = str(sim(*plain, *known)["warnings"])
+    assert "cannot be replayed" in changed
+    assert "store.toml does not match the repro" in changed
+    assert "no longer fails" not in changed
 
 
 def test_a_released_repro_can_be_known_but_only_for_its_own_program(sim, capsys):
