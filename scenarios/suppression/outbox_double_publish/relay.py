@@ -25,6 +25,8 @@ from scenarios.suppression.outbox_double_publish.orders import DATABASE_FILE
 from scenarios.suppression.outbox_double_publish.outbox import Outbox, Row
 
 TOPIC = "orders"
+END_OF_STREAM = {"over": True}  # lets the consumer exit
+FINISHED_FILE = "relay.finished"  # exists once the bus has accepted the last event
 
 
 async def main(process: Process) -> None:
@@ -36,8 +38,8 @@ async def main(process: Process) -> None:
         while rows := outbox.unpublished_rows(args["batch"]):
             await relay.relay_batch(rows)
             await asyncio.sleep(args["poll_ms"] / 1_000)
-        # An end-of-stream marker lets the consumer exit.
-        await bus.publish(TOPIC, {"over": True})
+        (process.work_dir / FINISHED_FILE).touch()
+        await bus.publish(TOPIC, END_OF_STREAM)
 
 
 class Relay:

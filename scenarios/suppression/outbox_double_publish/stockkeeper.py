@@ -34,7 +34,7 @@ from scenarios.kit.database import open_db, transaction
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.ledger_outbox import Entry
 from scenarios.kit.process import Process
-from scenarios.suppression.outbox_double_publish.relay import TOPIC
+from scenarios.suppression.outbox_double_publish.relay import END_OF_STREAM, FINISHED_FILE, TOPIC
 
 _SCHEMA = (
     "CREATE TABLE IF NOT EXISTS stock (one INTEGER PRIMARY KEY CHECK (one = 1), units INTEGER NOT NULL)",
@@ -56,7 +56,10 @@ async def main(process: Process) -> None:
     async with open_bus(process, args["bus"], qos=int(args["qos"]), auto_ack=False) as bus:
         await bus.subscribe(TOPIC)
         await process.wait_for_start()
-        while "over" not in (delivery := await bus.next()).body:
+        if (process.work_dir / FINISHED_FILE).exists():
+            # With QoS 2, a crash also loses the relay's marker. Without one, the lost events would never be counted.
+            await bus.publish(TOPIC, END_OF_STREAM)
+        while (delivery := await bus.next()).body != END_OF_STREAM:
             await _handle_delivery(process, stock, ledger, delivery)
             await bus.ack(delivery)
         await bus.ack(delivery)

@@ -23,6 +23,16 @@ def test_broken_applies_six_duplicates_and_fixed_none(real_runs: RealRuns) -> No
     assert (fixed["verdict"], fixed["violations"]["count"], fixed["metrics"]["dropped"]) == ("PASS", 0, 6)
 
 
+@pytest.mark.exhaustive
+def test_lost_events_are_counted_even_if_the_crash_also_loses_the_end_of_the_stream(real_runs: RealRuns) -> None:
+    """Marking first skips a batch, so the relay has sent everything by the time the consumer crashes."""
+    outcome = real_runs.outcome(SLUG, "canonical", ("mark=before", "qos=2"))
+    assert (outcome.verdict, outcome.violations.by_rule) == (
+        "FAIL",
+        {"never_counted": 50 - outcome.metrics["decrements"]},
+    )
+
+
 @pytest.mark.slow
 def test_incident_reproduces_on_mosquitto(tmp_path: Path) -> None:
     with servers.mosquitto(tmp_path) as url:
