@@ -56,8 +56,8 @@ async def main(process: Process) -> None:
     async with open_bus(process, args["bus"], qos=int(args["qos"]), auto_ack=False) as bus:
         await bus.subscribe(TOPIC)
         await process.wait_for_start()
-        if (process.work_dir / FINISHED_FILE).exists():
-            # With QoS 2, a crash also loses the relay's marker. Without one, the lost events would never be counted.
+        if args["qos"] == "2" and (process.work_dir / FINISHED_FILE).exists():
+            # The crash may also have lost the relay's marker. Without one, the lost events would never be counted.
             await bus.publish(TOPIC, END_OF_STREAM)
         while (delivery := await bus.next()).body != END_OF_STREAM:
             await _handle_delivery(process, stock, ledger, delivery)
