@@ -42,6 +42,7 @@ class CommitDurability(Monitor):
 
     name = "committed entries stay"
     applied_words: ClassVar[tuple[str, str]] = ("applied", "applying")  # what a `DigestReported` event stands for
+    truncation_verb = "overwrites"  # a built-in node truncates its log only to replace entries
 
     def __init__(self) -> None:
         super().__init__()
@@ -82,20 +83,23 @@ class CommitDurability(Monitor):
     def _on_log_truncated(self, event: LogTruncated) -> Violation | None:
         self.checked += 1
         truncation = Observation(
-            event.node, event.at_us, f"overwrites entries {event.from_index}–{event.to_index} (term {event.term})"
+            event.node,
+            event.at_us,
+            f"{self.truncation_verb} entries {event.from_index}–{event.to_index} (term {event.term})",
         )
+        action = f"{event.node} {self.truncation_verb}"
         applied = self._applied.get(event.node)
         state = self._states.get(event.node)
         if applied is not None and applied.index >= event.from_index and applied.at_us <= event.at_us:
             done, doing = self.applied_words
-            evidence = f"{event.node} overwrites entry {event.from_index} after {doing} up to {applied.index}"
+            evidence = f"{action} entry {event.from_index} after {doing} up to {applied.index}"
             return self._violated(
                 event.at_us, evidence, Observation(applied.node, applied.at_us, f"{done} {applied.index}"), truncation
             )
         if state is None or state.at_us > event.at_us:
             return None
         if state.commit >= event.from_index:
-            evidence = f"{event.node} overwrites entry {event.from_index} although its commit index is {state.commit}"
+            evidence = f"{action} entry {event.from_index} although its commit index is {state.commit}"
             return self._violated(
                 event.at_us, evidence, Observation(state.node, state.at_us, f"commit {state.commit}"), truncation
             )
@@ -114,7 +118,7 @@ class CommitDurability(Monitor):
             term = term_at(state.log, index)
             if term and term == term_at(former.log, index):
                 evidence = (
-                    f"{event.node} overwrites entry {index} of term {term} "
+                    f"{event.node} {self.truncation_verb} entry {index} of term {term} "
                     f"although its commit index was {former.commit} before the restart"
                 )
                 return self._violated(
@@ -132,8 +136,9 @@ class CommitDurability(Monitor):
             first, commit_term = self._first_applied[index]
             if term_at(state.log, index) == first.term and event.term >= commit_term:
                 done, _ = self.applied_words
-                evidence = f"{event.node} overwrites entry {index} of term {first.term}, which {first.node} has {done}"
-                application = Observation(first.node, first.at_us, f"{done} entry {index} of term {first.term}")
+                entry = f"entry {index} of term {first.term}"
+                evidence = f"{event.node} {self.truncation_verb} {entry}, which {first.node} has {done}"
+                application = Observation(first.node, first.at_us, f"{done} {entry}")
                 return self._violated(
                     event.at_us, evidence, application, truncation, detail=ViolationDetail((event.node,))
                 )

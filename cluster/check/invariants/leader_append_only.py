@@ -18,6 +18,7 @@ class LeaderAppendOnly(Monitor):
 
     name = "leader append-only"
     reads_only_leaders = True
+    truncation_verb = "overwrites"  # a built-in node truncates its log only to replace entries
 
     def __init__(self) -> None:
         super().__init__()
@@ -47,11 +48,12 @@ class LeaderAppendOnly(Monitor):
         term, since_us = self._leads.get(event.node, (0, 0))
         if term != event.term or since_us > event.at_us:
             return None
+        entries = f"entries {event.from_index}–{event.to_index}"
         return self._violated(
             event.at_us,
-            f"{event.node}, leader in term {term}, overwrites its own entries {event.from_index}–{event.to_index}",
+            f"{event.node}, leader in term {term}, {self.truncation_verb} its own {entries}",
             Observation(event.node, since_us, f"is leader in term {term}"),
-            Observation(event.node, event.at_us, f"overwrites entries {event.from_index}–{event.to_index}"),
+            Observation(event.node, event.at_us, f"{self.truncation_verb} {entries}"),
         )
 
     def _on_node_state(self, event: NodeState) -> Violation | None:

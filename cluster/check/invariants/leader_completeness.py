@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.check.invariants.monitor import TERMS_MAX, Handler, Monitor, term_at
+from cluster.check.invariants.monitor import TERMS_MAX, Handler, Monitor, forget_oldest, term_at
 from cluster.check.violation import Observation, Violation
 from cluster.telemetry.events import LeaderCommit, NodeState
 
@@ -73,8 +73,8 @@ class LeaderCompleteness(Monitor):
 class ExactLeaderCompleteness(LeaderCompleteness):
     """Also compares the committed entry's own term, which is below the leader's if it commits as in Figure 8.
 
-    It needs the state of every leader from the moment of its election. Seeded runs do not use it, because a saved repro
-    must keep its violation.
+    It needs the state of every leader from the moment of its election. Seeded runs of the built-in cluster do not use
+    it, because a saved repro must keep its violation.
     """
 
     def __init__(self) -> None:
@@ -83,10 +83,13 @@ class ExactLeaderCompleteness(LeaderCompleteness):
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
         self._first_states.setdefault(event.term, event)
+        forget_oldest(self._first_states, TERMS_MAX)
         return super()._on_node_state(event)
 
     def _may_be_committed_entry(self, entry_term: int, commit: LeaderCommit) -> bool:
         elected = self._first_states.get(commit.term)
+        if elected is None and len(self._first_states) >= TERMS_MAX:  # it may have been forgotten
+            return super()._may_be_committed_entry(entry_term, commit)
         if elected is None or commit.index > elected.last_index:
             return entry_term == commit.term
         return term_at(elected.log, commit.index) in (0, entry_term)

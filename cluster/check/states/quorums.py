@@ -7,6 +7,7 @@ they run only in a simulation. A node whose state is unknown gets the benefit of
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest
 from cluster.check.states.log import ENTRIES_MAX
@@ -77,44 +78,98 @@ def _describe_vote(voter: RaftState) -> str:
     return f"votes for {voter.vote} in term {voter.term}" if voter.vote else f"term {voter.term}, no vote"
 
 
+class _Vote(NamedTuple):
+    """`own_end` is the term and the index of the last entry that the voter had."""
+
+    voter: RaftState
+    candidate: NodeId
+    own_end: tuple[int, int]
+
+    def is_for(self, leader: RaftState) -> bool:
+        return self.candidate == leader.node and self.voter.term == leader.term
+
+
+def _describe_end(term: int, index: int) -> str:
+    return f"log ends at entry {index} of term {term}" if index else "log is empty"
+
+
 class ElectionRestriction(Monitor):
-    """A node votes only for a candidate whose log is at least as up to date as its own (Raft §5.4.1)."""
+    """A node votes only for a candidate whose log is at least as up to date as its own (Raft §5.4.1).
+
+    Two kinds of vote cannot be judged at once. A node that votes for the same candidate in two terms reports only a new
+    term, as does one that has yet to clear its vote. And a vote can be reported before the candidacy. These votes are
+    judged when the candidate wins, if it has needed them.
+    """
 
     name = "election restriction"
 
     def __init__(self) -> None:
         super().__init__()
         self._committed_terms: dict[int, int] = {}  # by index; a snapshot ends at a committed entry
+        self._unjudged: dict[NodeId, _Vote] = {}  # by voter
 
     def handlers(self) -> Mapping[type, Handler]:
         return {Step: self._on_step}
 
     def _on_step(self, step: Step) -> Violation | None:
-        voter = step.after
         self._record_commits(step)
-        if voter.vote is None or voter.vote not in step.cluster or voter.vote == voter.node or step.before_restart:
+        if step.after.led_term not in (None, step.before.led_term):
+            return self._check_winner(step)
+        voter = step.after
+        vote = voter.vote or voter.doubtful_vote
+        if vote is None or vote not in step.cluster or vote == voter.node or step.before_restart:
             return None
         # In a later step, the log may have grown since the vote.
-        if voter.vote_us != voter.at_us or (voter.term, voter.vote) == (step.before.term, step.before.vote):
-            return None
-        candidate = step.cluster[voter.vote]
-        # Only a node that is still a candidate in this term is certain to have the log that its request described.
-        if candidate.role != Role.CANDIDATE or candidate.term != voter.term:
+        if voter.vote_us != voter.at_us or (voter.term, vote) == (step.before.term, step.before.vote):
             return None
         own_end = self._find_end(voter)
-        candidate_end = self._find_end(candidate)
-        if own_end is None or candidate_end is None or own_end[0] >= voter.term:  # another node has won meanwhile
+        if own_end is None or own_end[0] >= voter.term:  # another node has won meanwhile
+            return None
+        candidate_end = self._find_offered_end(step.cluster[vote], voter.term)
+        if voter.vote is None or candidate_end is None:
+            self._unjudged[voter.node] = _Vote(voter, vote, own_end)
             return None
         self.checked += 1
         if candidate_end >= own_end:
             return None
+        return self._report(_Vote(voter, vote, own_end), candidate_end)
+
+    def _check_winner(self, step: Step) -> Violation | None:
+        leader = step.after
+        candidate_end = self._find_offered_end(step.before, leader.term)
+        if candidate_end is None:
+            return None
+        voters = _list_voters(step)
+        withheld_count = 0
+        wrong_votes = []
+        for each in voters:
+            vote = self._unjudged.get(each.node)
+            if each is not leader and _has_withheld_vote(each, leader):
+                withheld_count += 1
+            elif vote and vote.is_for(leader) and vote.own_end > candidate_end:
+                wrong_votes.append(vote)
+        if not _leaves_majority(withheld_count, voters):
+            return None  # it has too few votes of any kind, which `ElectionQuorum` reports
+        if _leaves_majority(withheld_count + len(wrong_votes), voters):
+            return None
+        self.checked += 1
+        return self._report(wrong_votes[0], candidate_end, leader.observe(format_election(leader.term)))
+
+    def _find_offered_end(self, candidate: RaftState, term: int) -> tuple[int, int] | None:
+        # Only a node that is still a candidate in this term is certain to have the log that its request described.
+        if candidate.role != Role.CANDIDATE or candidate.term != term:
+            return None
+        return self._find_end(candidate)
+
+    def _report(self, vote: _Vote, candidate_end: tuple[int, int], *later_facts: Observation) -> Violation:
+        voter = vote.voter
+        action = f"votes for {vote.candidate} in term {voter.term}"
         return self._violated(
             voter.at_us,
-            f"{voter.node} votes for {candidate.node} in term {voter.term}, although its own log is more up to date",
-            *(
-                Observation(node, voter.at_us, f"log ends at entry {index} of term {term}")
-                for node, (term, index) in ((voter.node, own_end), (candidate.node, candidate_end))
-            ),
+            f"{voter.node} {action}, although its own log is more up to date",
+            voter.observe(f"votes for {vote.candidate}; its {_describe_end(*vote.own_end)}"),
+            Observation(vote.candidate, voter.at_us, _describe_end(*candidate_end)),
+            *later_facts,
         )
 
     def _record_commits(self, step: Step) -> None:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from cluster.check.invariants.commit_durability import CommitDurability
 from cluster.check.invariants.election_safety import ElectionSafety
 from cluster.check.invariants.leader_append_only import LeaderAppendOnly
-from cluster.check.invariants.leader_completeness import LeaderCompleteness
+from cluster.check.invariants.leader_completeness import ExactLeaderCompleteness
 from cluster.check.invariants.log_order import LogOrder
 from cluster.check.invariants.monitor import Monitor
 from cluster.check.invariants.monotonic_commit import MonotonicCommit
@@ -39,10 +39,12 @@ class _CommitDurability(CommitDurability):
         super()._on_digest_reported(event)
 
 
-class _LeaderCompleteness(LeaderCompleteness):
+class _LeaderCompleteness(ExactLeaderCompleteness):
     def _on_node_state(self, event: events.NodeState) -> Violation | None:
-        has_case = self._find_highest_commit_before(event.term) is not None
-        return super()._on_node_state(event) if has_case else None
+        violation = super()._on_node_state(event)
+        if self._find_highest_commit_before(event.term) is None:
+            self.checked -= 1  # a leader without an earlier commit is not a case
+        return violation
 
 
 class _VoteOnce(VoteOnce):
@@ -95,15 +97,16 @@ NEEDS_BY_MONITOR: Final[Mapping[type[Monitor], Needs]] = {
     _CommitDurability: Needs(("term", "commit", "log"), "no commit was seen"),
     EntryMatching: Needs(("log",), "no entry was in two logs"),
     CommittedEntries: Needs(("commit", "log"), "no entry was committed in two logs"),
+    ElectionRestriction: Needs(("role", "term", "voted_for", "log"), "no vote had two logs to compare", "log"),
     _LeaderCompleteness: Needs(("role", "term", "commit", "log"), "no election followed a commit"),
     ElectionQuorum: Needs(("role", "term", "voted_for"), 'no node had the role "leader"', "voted_for"),
-    ElectionRestriction: Needs(("role", "term", "voted_for", "log"), "no vote had two logs to compare", "log"),
     CommitQuorum: Needs(("commit", "log"), "no commit was seen", "log"),
     CommitTerm: Needs(("role", "term", "commit", "log"), "no leader's commit was seen", "log"),
     MonotonicCommit: Needs(("commit",)),
     _LogOrder: Needs(("commit", "log")),
 }
 NO_CASE_GAPS: Final = frozenset(needs.lack for needs in NEEDS_BY_MONITOR.values())  # these checks had their fields
+LOG_CHECKS: Final = frozenset(kind.name for kind, needs in NEEDS_BY_MONITOR.items() if "log" in needs.fields)
 _RAFT_FIELDS: Final = frozenset(name for needs in NEEDS_BY_MONITOR.values() for name in needs.fields)
 # A program can break these rules without immediate harm, so they must not hide a later violation.
 _MINOR_MONITORS: Final = (CommitTerm, MonotonicCommit, _LogOrder)
@@ -172,6 +175,8 @@ class RaftChecks:
         changes = [*_list_events(step), step]
         violations = []
         for kind, monitor in self._monitors.items():
+            if step.deleted and isinstance(monitor, CommitDurability | LeaderAppendOnly):
+                monitor.truncation_verb = "overwrites" if step.added else "deletes"
             if not monitor.violations and (violation := self._feed(kind, step, changes)):
                 self._held[kind] = violation
             if kind in self._held and NEEDS_BY_MONITOR[kind].prompt_field in ("", *step.prompt_fields):
@@ -184,7 +189,10 @@ class RaftChecks:
     def _feed(self, kind: type[Monitor], step: Step, changes: Sequence[object]) -> Violation | None:
         handlers = self._handlers[kind]
         needs = NEEDS_BY_MONITOR[kind]
-        if not step.after.known.issuperset(needs.fields):
+        known = step.after.known
+        if step.after.doubtful_vote and kind is ElectionRestriction:  # it has its own rule for such votes
+            known |= {"voted_for"}
+        if not known.issuperset(needs.fields):
             # The monitor must still learn of a restart, or it would compare the states of two processes.
             changes = [each for each in changes if type(each) is events.NodeReady and kind is not MonotonicTerm]
         for event in changes:

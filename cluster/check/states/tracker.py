@@ -25,8 +25,8 @@ Steps
     A state is complete at the end of a step. In virtual time, that is when no thread of the node is in the middle of
     its work. In real time, a step is a *burst*: lines that arrive close together, and do not repeat a field.
 New terms
-    A node may store a new term first, and change its role and vote in later steps. A role or a vote that is *carried*
-    into a new term therefore counts once the node acts on it, by sending a message.
+    A node may store a new term first, and change its role and vote in later steps. A leader's role or a vote that is
+    *carried* into a new term therefore counts once the node acts on it, by sending a message.
 Votes
     A vote must survive a crash once a message has taken it to the candidate. A vote that changes to the term's elected
     leader is only a record of that leader, unless it is sent too.
@@ -123,10 +123,13 @@ class _Process:
     def build_state(self) -> RaftState:
         fields = self.settled.fields
         known = frozenset(filter(self.settled.has, DOCUMENTED_FIELDS))
-        role = "" if self.is_role_carried else read_role(fields)
+        role = read_role(fields)
         is_vote_known = self.vote_doubt is None
-        if self.vote == self.node and role in _ELECTED_ROLES:
+        if self.vote == self.node and role in _ELECTED_ROLES and not self.is_role_carried:
             is_vote_known = True
+        # A candidate that stands again keeps its role. That role matters only once another node has voted for it.
+        if self.is_role_carried and role == Role.LEADER:
+            role = ""
         return RaftState(
             self.node,
             self.epoch,
