@@ -30,6 +30,8 @@ FieldChanges = Mapping[str, tuple[FieldValue, FieldValue]]  # the old and new va
 VOTE: Final = "vote"  # its value is the candidate
 TRUNCATE: Final = "truncate"  # its value is the first deleted index
 LOG: Final = "log"  # its values are the last index that a change left alone, and the last index
+OWN_ROLE: Final = ":role"  # the node's word, such as "primary", under a key that no field can have
+_RAFT_ROLES: Final = ("leader", "follower", "candidate", "learner")
 # The field that a node must report for each word that is not itself a field.
 FIELD_BY_KEYWORD: Final = {
     VOTE: "voted_for",
@@ -60,9 +62,12 @@ class StateCondition(msgspec.Struct, frozen=True):
 
     def matches(self, changes: FieldChanges) -> bool:
         """Check whether the changes of one step make the condition true."""
-        if self.field not in changes:
+        field = self.field
+        if field == "role" and self.value not in _RAFT_ROLES and OWN_ROLE in changes:
+            field = OWN_ROLE
+        if field not in changes:
             return False
-        before, after = changes[self.field]
+        before, after = changes[field]
         if not self.operator:
             return before != after
         return self._holds(after) and not self._holds(before)

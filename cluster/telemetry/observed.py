@@ -19,7 +19,7 @@ from typing import Literal
 
 import msgspec
 
-from cluster.commands.state_conditions import LOG, TRUNCATE, UNKNOWN, VOTE, FieldChanges, FieldValue
+from cluster.commands.state_conditions import LOG, OWN_ROLE, TRUNCATE, UNKNOWN, VOTE, FieldChanges, FieldValue
 from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import ReportedLog, ReportedState
@@ -154,6 +154,10 @@ class StateChanged(msgspec.Struct, frozen=True, gc=False):
             for name in after.fields | before.fields
             if before.fields.get(name) != after.fields.get(name)
         }
+        if before.raft_role != after.raft_role:
+            changes["role"] = (mask_controls(before.raft_role) or UNKNOWN, mask_controls(after.raft_role) or UNKNOWN)
+        elif after.raft_role:
+            changes.pop("role", None)  # two words for one role
         old_index, new_index = (UNKNOWN if log is None else log.last_index for log in (before.log, after.log))
         if old_index != new_index:
             changes["last_index"] = (old_index, new_index)
@@ -161,8 +165,10 @@ class StateChanged(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def actions(self) -> FieldChanges:
-        """A vote and the changes of the log, in the form in which a `StateCondition` matches them."""
+        """A vote, a role in the node's own word, and the changes of the log, as a `StateCondition` matches them."""
         actions: dict[str, tuple[FieldValue, FieldValue]] = {}
+        if self.before.fields.get("role") != self.after.fields.get("role"):
+            actions[OWN_ROLE] = (read_field(self.before, "role"), read_field(self.after, "role"))
         candidate = self.after.value("voted_for")
         # A vote that a process reports first has been read from disk. A node can vote alike in consecutive terms.
         if candidate is not None and self.before.fields and not self.changes.keys().isdisjoint(("voted_for", "term")):

@@ -122,6 +122,14 @@ class ReportedState(msgspec.Struct, frozen=True):
         log = None if "log" in event.fields else event.log or earlier.log
         return ReportedState(event.epoch, event.at_us, dict(list(fields.items())[:FIELDS_MAX]), log)
 
+    @property
+    def raft_role(self) -> str:
+        """The role as Raft's checks read it, or "". Without votes, `primary` need not mean a leader."""
+        role = self.value("role")
+        if not isinstance(role, str):
+            return ""
+        return to_raft_role(role) if "voted_for" in self.fields else role
+
     def value(self, name: str) -> Any:
         """Return a field's decoded value, or None if it is unknown or truncated."""
         try:

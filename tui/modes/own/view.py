@@ -59,7 +59,9 @@ def _is_running(view: ClusterView, node: NodeId) -> bool:
 def find_leader(view: ClusterView) -> NodeId | None:
     """Return the leader, or None. A paused or crashed node does not count."""
     if any("role" in state.fields for state in view.traffic.states.values()):
-        leaders = (node for node in view.nodes if _is_running(view, node) and _reported_role(view, node) == "leader")
+        leaders = (
+            node for node in view.nodes if _is_running(view, node) and state_of(view, node).raft_role == "leader"
+        )
         return max(leaders, key=lambda node: term_of(view, node) or 0, default=None)
     if not view.frozen:
         return find_running_leader(view)
@@ -87,7 +89,7 @@ def display_state(view: ClusterView, node: NodeId) -> str:
         return "starting"
     if not _is_running(view, node):
         return _DISPLAY_STATE_BY_PROCESS_STATE[view.nodes[node].process]
-    if (role := _reported_role(view, node)) == "leader":
+    if (role := state_of(view, node).raft_role) == "leader":
         return "leader" if term_of(view, node) == term_of(view, find_leader(view) or node) else "stale"
     if role:
         return "candidate" if role.endswith("candidate") else "follower"

@@ -36,7 +36,7 @@ class WatchedRoles:
             self._leaders.end_claim(event.node)
         state = self._states[event.node] = self._states[event.node].updated(event)
         self._clock.machine_us = event.at_us
-        if role := state.value("role"):
+        if role := state.raft_role:
             self._leaders.report_role(event.node, role, state.value("term") or 0)
         for report in self._outbox.take():
             if isinstance(report, Telemetry):
