@@ -38,8 +38,7 @@ ALLOWED = {
     ),
     "parses the output or the errors of other software": (
         "cluster/backends/",
-        "cluster/check/states/groups.py",
-        "cluster/external/logs/journal.py",
+        "cluster/check/states/runner.py",
         "cluster/external/sim/runtimes/native/gdb.py: Program received signal SIGTRAP",
         "cluster/check/formats/json_decoder.py",
         "cluster/text/documents.py",

@@ -4,5 +4,8 @@ An *update* is one JSON object of fields, from a state line (see `lines`) or fro
 updates to a `ProgramState`. `tracker` decides what those mean, and turns them into the complete states of `step`.
 
 `raft` checks these with the monitors of the built-in nodes, and with those of `entries` and `quorums`. `custom` runs
-the user's own invariants. `groups` does all this for one stream of lines in which several nodes report.
+the user's own invariants. `advice` notices reports that are wrong in themselves.
+
+`groups` does all this for the output of a test process, in which several nodes report. `runner` follows its tests, and
+`sorting` finds the cluster of each line.
 """

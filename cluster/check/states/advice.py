@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from cluster.check.states.fields import find_near_misses
 from cluster.check.states.step import Step
@@ -12,6 +12,16 @@ from cluster.text.phrases import join_words
 
 _RAFT_ROLES: Final = frozenset(("", "leader", "follower", "precandidate", "candidate", "learner"))
 _ROLES_MAX: Final = 8
+
+
+class Doubt(NamedTuple):
+    """Why the checks may miss a violation, and what to do about it."""
+
+    problem: str
+    remedy: str
+
+    def describe(self) -> str:
+        return f"{self.problem}; {self.remedy}"
 
 
 class ReportAdvice:
@@ -34,9 +44,11 @@ class ReportAdvice:
         if "term" in step.after.known and (len(self._roles) < _ROLES_MAX or step.after.role == Role.LEADER):
             self._roles.add(step.after.role)
         log = step.after.log
-        if log.holds(1) and not log.term(1) and not log.is_indexed:
+        if log.starts_with_placeholder:
             self._shift_remedy = "if log[0] is a placeholder, report log[1:]"
-        if step.committed:
+        elif log.first_index == 2 and "term" in step.after.known and not step.after.term:
+            self._shift_remedy = "a new log starts at index 2, so subtract 1 from First"
+        if step.committed or (step.after.commit > step.before.commit and log.entries):
             count = log.last_index - step.after.commit
             self._uncommitted_min = count if self._uncommitted_min is None else min(count, self._uncommitted_min)
         if step.deleted and log.first_index == 1 and not log.is_indexed:
@@ -44,12 +56,17 @@ class ReportAdvice:
             is_suffix = step.before.log.entries[dropped_count:] == log.entries
             self._has_lost_prefix |= is_suffix and step.deleted.start <= dropped_count <= step.after.commit
 
-    def describe_shift(self) -> str:
-        """Return a warning if the commit index seems to count from another entry than the log does, or ""."""
-        # Some programs count their placeholder as entry 1. Their commit index reaches the end of the log.
-        if not self._shift_remedy or (self._uncommitted_min or 0) < 1:
-            return ""
-        return f"the indexes look shifted, because commit never reached the end of a log; {self._shift_remedy}"
+    @property
+    def has_committed_whole_log(self) -> bool:
+        """Whether a commit index has reached the end of a log, which shows that both count from the same entry."""
+        return self._uncommitted_min is not None and self._uncommitted_min < 1
+
+    def find_shift(self) -> Doubt | None:
+        """Return a doubt if the commit index seems to count from another entry than the log does."""
+        # Some programs count their placeholder as entry 1.
+        if not self._shift_remedy or self._uncommitted_min is None or self.has_committed_whole_log:
+            return None
+        return Doubt("the indexes look shifted, because commit never reached the end of a log", self._shift_remedy)
 
     def list_notes(self, fields: Mapping[str, Any]) -> list[str]:
         """Return the other advice. `fields` has the current fields of all nodes."""

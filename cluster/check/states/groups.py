@@ -1,56 +1,54 @@
 """`GroupReader`: checks one stream of lines in which several nodes report, such as the output of a test process.
 
-A *group* is the nodes of one test. Each state line is a step of the node that its `faultline_id` names.
+A *group* is the checks of one cluster, which `sorting` finds. Each state line is a step of the node that its
+`faultline_id` names, or else its `Reading` says why it was ignored.
 
-A line can also name the node's *instance*. A new instance is a restart. The lines of the replaced one are ignored,
-because a test cannot stop its threads. A program that names instances prints each change under the node's lock, and
+A line can also name the node's *instance*. A program that names instances prints each change under the node's lock, and
 so before its response. Its fields are therefore prompt.
 """
 
 from __future__ import annotations
 
-import re
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from cluster.check.invariants.monitor import forget_oldest
-from cluster.check.states.advice import ReportAdvice
-from cluster.check.states.fields import DOCUMENTED_FIELDS, read_name
+from cluster.check.states.advice import Doubt, ReportAdvice
+from cluster.check.states.fields import DOCUMENTED_FIELDS
 from cluster.check.states.lines import find_update, parse_update, strip_colors
 from cluster.check.states.log import InvalidState
+from cluster.check.states.members import (
+    INSTANCE_FIELD,
+    LINE_FIELDS,
+    SOURCE_FIELD,
+    TEST_FIELD,
+    Cluster,
+    Ignored,
+    NodeLine,
+)
 from cluster.check.states.raft import RaftChecks
+from cluster.check.states.runner import NAME_CHARS_MAX, RunnerOutput
 from cluster.check.states.server_tracker import ServerStateTracker
+from cluster.check.states.sorting import ClusterSorter
 from cluster.check.states.step import Step
 from cluster.check.violation import Violation
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.reported_state import FIELD_NAME_CHARS_MAX, ID_FIELD
 from cluster.telemetry.server_names import substitute_names
 
-TEST_FIELD: Final = "faultline_test"
-INSTANCE_FIELD: Final = "faultline_instance"
-_KILLED_FIELD: Final = "faultline_killed"
-_SOURCE_FIELD: Final = "faultline_source"
-LINE_FIELDS: Final = (TEST_FIELD, INSTANCE_FIELD, _KILLED_FIELD, _SOURCE_FIELD)  # they are not part of a node's state
-
-_NODES_MAX: Final = 50
-_REPLACED_MAX: Final = 10_000  # an instance's threads end long before this many others have started
-_NAME_CHARS_MAX: Final = 80
 _NOTES_MAX: Final = 8
-# `go test -v` announces each test. Without -v, only its end shows, and 6.5840's tester prints "... Passed".
-_TEST_START: Final = re.compile(r"=== RUN +([^\s/]+)\s*$")
-_TEST_END: Final = re.compile(r"=== RUN |--- (?:PASS|FAIL|SKIP): |\.\.\. Passed --")
-_PROCESS_END: Final = re.compile(r"(?:ok|FAIL) *\t")
 
 
 @dataclass(slots=True)
 class Reading:
-    """What a state line has changed. `node` is "" if it was ignored, and `warnings` has texts by their code."""
+    """What a state line has changed. `node` is "" if it was not checked, and `warnings` has texts by their code."""
 
     node: NodeId = ""
     source: str = ""
     is_killed: bool = False
+    ignored: Ignored | None = None
+    doubt: Doubt | None = None
     steps: list[Step] = field(default_factory=list)
     violations: list[Violation] = field(default_factory=list)
     warnings: dict[str, str] = field(default_factory=dict)
@@ -63,6 +61,20 @@ class _GroupTracker(ServerStateTracker):
     def _learn_promptness(self, *_: Any, **__: Any) -> None:
         """Learn nothing, because the messages of these nodes are unknown."""
 
+    def confirm_leader(self, node: NodeId) -> None:
+        """Count a role that was carried into a new term, once the node writes an entry of that term by itself."""
+        process = self._processes[node]
+        log = process.settled.log
+        if not self._prompt or not process.is_role_carried or log is None or log.terms[-1:] != [process.term]:
+            return
+        # A node that is halfway through stepping down may have received the entry.
+        for other in self._cluster.values():
+            may_have_sent = other.term > process.term or other.log.last_index >= log.last_index
+            if other.node != node and ("log" not in other.known or (other.term >= process.term and may_have_sent)):
+                return
+        process.is_role_carried = False
+        self._publish(process)
+
     def explain_lag(self, name: str) -> str:
         return super().explain_lag(name) if self._prompt else f"no {INSTANCE_FIELD} field"
 
@@ -70,11 +82,11 @@ class _GroupTracker(ServerStateTracker):
 class Group:
     """The nodes of one test, as n1, n2 and so on. `names` has their names for display, and `epochs` their starts."""
 
-    def __init__(self, test: str, *, is_whole_cluster: bool) -> None:
-        self.test = test
+    def __init__(self, cluster: Cluster, *, is_whole_cluster: bool) -> None:
+        self.cluster = cluster
         self.names: dict[NodeId, str] = {}
         self.epochs: dict[NodeId, int] = {}
-        self.instances: dict[str, str] = {}  # by ID
+        self._instances: dict[NodeId, str] = {}
         self.tracker = _GroupTracker(self._check)
         self.raft = RaftChecks()
         self._is_whole_cluster = is_whole_cluster
@@ -82,28 +94,26 @@ class Group:
         self.advice = ReportAdvice(())
         self._reading = Reading()
 
-    def apply(self, own_id: str, update: dict[str, Any], at_us: Micros) -> Reading:
-        instance = str(update.get(INSTANCE_FIELD, ""))
-        node = self._nodes.get(own_id) or self._add_node(own_id)
-        if node not in self.epochs or instance not in ("", self.instances.get(own_id)):
+    def apply(self, line: NodeLine, update: dict[str, Any], at_us: Micros) -> Reading:
+        node = self._nodes.get(line.own_id) or self._add_node(line.own_id)
+        if node not in self.epochs or line.instance not in ("", self._instances[node]):
             self.epochs[node] = self.epochs.get(node, 0) + 1
-            self.instances[own_id] = instance
+            self._instances[node] = line.instance
             self.tracker.start_process(node, self.epochs[node])
-            if instance and self._is_whole_cluster:
+            if line.instance and self._is_whole_cluster:
                 self.tracker.assume_prompt()
-        source = str(update.get(_SOURCE_FIELD, ""))[:_NAME_CHARS_MAX]
-        reading = self._reading = Reading(node, source, update.get(_KILLED_FIELD) is True)
+        source = str(update.get(SOURCE_FIELD, ""))[:NAME_CHARS_MAX]
+        reading = self._reading = Reading(node, source, line.is_killed)
         fields = {name: value for name, value in update.items() if name not in LINE_FIELDS}
         self.advice.observe_update(node, fields)
         for name, reason in self.tracker.update(node, fields).items():
             code = f"state {name if name in DOCUMENTED_FIELDS else 'field'}"
             reading.warnings[code] = f"ignored {name[:FIELD_NAME_CHARS_MAX]!r} in a faultline-state line: {reason}"
         self.tracker.end_turn(node, at_us, had_input=False, is_settled=True)
+        self.tracker.confirm_leader(node)
         return reading
 
     def _add_node(self, own_id: str) -> NodeId:
-        if len(self._nodes) >= _NODES_MAX:
-            raise InvalidState(f'a test has more than {_NODES_MAX} IDs; mark each new test with "{TEST_FIELD}"')
         node = self._nodes[own_id] = f"n{len(self._nodes) + 1}"
         self.names[node] = f"S{own_id}" if own_id.isdigit() else own_id  # a bare number would read as a term or index
         self.tracker.add_server(node)
@@ -113,6 +123,11 @@ class Group:
         self.advice.observe_step(step)
         self._reading.steps.append(step)
         self._reading.violations += self.raft.check(step)
+
+    def skip(self, line: NodeLine) -> None:
+        """Stop comparing other nodes with the one whose `line` is ignored."""
+        if line.test in ("", self.cluster.label) and self.cluster.find_member(line):
+            self.tracker.end_process(self._nodes[line.own_id])
 
     def forget_states(self) -> None:
         for node in self.names:
@@ -131,11 +146,13 @@ class Tally:
     def add(self, group: Group) -> None:
         tracker = group.tracker
         flaws = dict.fromkeys(tracker.invalid, "a report was invalid")
-        if shift := group.advice.describe_shift():
+        if shift := group.advice.find_shift():
             flaws["commit"] = "the indexes look shifted"
         self.add_checks(*group.raft.summarize(flaws, tracker.explain_lag))
         fields = {name: each for node in group.names for name, each in tracker.read_reported(node).fields.items()}
-        notes = filter(None, (shift, *group.advice.list_notes(fields), *tracker.list_notes(), group.raft.note))
+        notes = filter(
+            None, (shift and shift.describe(), *group.advice.list_notes(fields), *tracker.list_notes(), group.raft.note)
+        )
         named = (substitute_names(group.names, note) for note in notes)
         self.notes = list(dict.fromkeys((*self.notes, *named)))[:_NOTES_MAX]
 
@@ -145,67 +162,59 @@ class Tally:
 
 
 class GroupReader:
-    """`group` is the current test. Unless the stream `is_whole_cluster`, no check counts votes or copies."""
+    """`group` has the last checked line. Unless the stream `is_whole_cluster`, no check counts votes or copies."""
 
     def __init__(self, *, is_whole_cluster: bool = True) -> None:
+        self.runner = RunnerOutput()
         self._is_whole_cluster = is_whole_cluster
-        self.group = Group("", is_whole_cluster=is_whole_cluster)
-        self._replaced: dict[tuple[str, str], None] = {}  # IDs and instances
-        self._is_test_over = False
+        self._sorter = ClusterSorter(self.runner)
+        self.group = Group(self._sorter.current, is_whole_cluster=is_whole_cluster)
+        self._groups: dict[Cluster, Group] = {}
 
-    def read_line(self, line: str, at_us: Micros) -> Reading | None:
-        """Return None unless `line` is a state line. Times must not decrease."""
+    @property
+    def open_groups(self) -> list[Group]:
+        return list(self._groups.values())
+
+    def read_line(self, line: str, at_us: Micros, upcoming: Iterable[str] = ()) -> Reading | None:
+        """Return None unless `line` is a state line. Times must not decrease. `upcoming` has any known next lines."""
         text = find_update(line)
         if text is None:
-            self._read_output(strip_colors(line))
+            self.runner.read_line(strip_colors(line), at_us)
             return None
         try:
-            return self._read_update(parse_update(text), at_us)
+            update = parse_update(text)
         except InvalidState as error:
-            self.group.forget_states()  # the line may have changed any field of any node
-            self._read_output(line)  # a run that was killed in the middle of a line can precede the next
-            return Reading(warnings={"state line": f"ignored a malformed faultline-state line: {error}"})
+            for group in self.open_groups:
+                group.forget_states()  # the line may have changed any field of any node
+            # A run that was killed in the middle of a line can precede the next.
+            self.runner.read_line(strip_colors(line), at_us)
+            warning = f"ignored a malformed faultline-state line: {error}"
+            return Reading(ignored=Ignored.MALFORMED, warnings={"state line": warning})
+        self._sorter.doubt = None
+        reading = self._read_update(update, at_us, upcoming)
+        reading.doubt = self._sorter.doubt
+        return reading
 
-    def _read_output(self, line: str) -> None:
-        if start := _TEST_START.search(line):
-            self._begin_test(start[1])
-        elif _TEST_END.search(line):
-            self._is_test_over = True
-        elif _PROCESS_END.match(line):  # the next process may reuse the names of instances
-            self._is_test_over = True
-            self.group.instances.clear()
-            self._replaced.clear()
-
-    def _read_update(self, update: dict[str, Any], at_us: Micros) -> Reading:
-        if TEST_FIELD in update:
-            # A line of its own always begins a test. A node's line can also repeat the name of the current one.
-            if ID_FIELD not in update or str(update[TEST_FIELD])[:_NAME_CHARS_MAX] != self.group.test:
-                self._begin_test(str(update[TEST_FIELD]))
-            if ID_FIELD not in update:
-                return Reading()
-        own_id = read_name(update.get(ID_FIELD))[:_NAME_CHARS_MAX]
-        if not own_id:
-            return Reading(warnings={"state id": f'ignored a faultline-state line without "{ID_FIELD}"'})
-        instance = str(update.get(INSTANCE_FIELD, ""))
-        if (own_id, instance) in self._replaced:
+    def _read_update(self, update: dict[str, Any], at_us: Micros, upcoming: Iterable[str]) -> Reading:
+        line = NodeLine.read(update)
+        if TEST_FIELD in update and ID_FIELD not in update:
+            self._sorter.begin_test(line.test, at_us)
             return Reading()
-        current = self.group.instances.get(own_id)
-        if instance and instance != current and update.get(_KILLED_FIELD) is True:
-            return Reading()  # it belongs to a test that was cut from the log
-        # The nodes of a finished test still report, until it has killed them.
-        if self._is_test_over and (instance != current if instance else not update.get("term")):
-            self._begin_test("")
-        elif current and instance not in ("", current):
-            self._replace(own_id, current)
-        return self.group.apply(own_id, update, at_us)
+        if not line.own_id:
+            warning = f'ignored a faultline-state line without "{ID_FIELD}"'
+            return Reading(ignored=Ignored.NO_ID, warnings={"state id": warning})
+        place = self._sorter.place(line, at_us, upcoming)
+        if isinstance(place, Ignored):
+            for group in self.open_groups:
+                group.skip(line)
+            return Reading(ignored=place)
+        self.group = self._groups.get(place) or self._add_group(place)
+        reading = self.group.apply(line, update, at_us)
+        if reading.violations and place.is_guessed:  # two correct clusters would show one too
+            return Reading(ignored=self._sorter.mark_mixed())
+        return reading
 
-    def _begin_test(self, name: str) -> None:
-        for own_id, instance in self.group.instances.items():
-            if instance:
-                self._replace(own_id, instance)
-        self.group = Group(name[:_NAME_CHARS_MAX], is_whole_cluster=self._is_whole_cluster)
-        self._is_test_over = False
-
-    def _replace(self, own_id: str, instance: str) -> None:
-        self._replaced[own_id, instance] = None
-        forget_oldest(self._replaced, _REPLACED_MAX)
+    def _add_group(self, cluster: Cluster) -> Group:
+        self._groups = {each: group for each, group in self._groups.items() if not each.is_closed}
+        group = self._groups[cluster] = Group(cluster, is_whole_cluster=self._is_whole_cluster)
+        return group

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterator
 from contextlib import suppress
+from itertools import pairwise
 from typing import Any, Final
 
 import msgspec
@@ -17,6 +19,7 @@ LINE_BYTES_MAX: Final = 1024 * 1024
 
 _COLOR = re.compile(r"\x1b\[[\d;:]*[mK]")
 _MARKER = re.compile(r"faultline[-_]state(?![\w/.-]):?", re.IGNORECASE)
+_UPDATE_START = re.compile(r"faultline[-_]state:? *(?=\{)")
 _FIELDS_START = re.compile(r"\{|\w+=")
 # What precedes the message of a structured logger: `msg=`, `msg="` or `"msg": "`.
 _MESSAGE_KEY = re.compile(r"""(?:\w=|": ?)\\*["']?$""")
@@ -44,6 +47,26 @@ def find_update(line: str) -> str | None:
     if not prefix.strip("\ufeff \t") or _MESSAGE_KEY.search(prefix):
         return text
     return text if _FIELDS_START.match(text) and not _SOURCE_QUOTE.search(prefix) else None
+
+
+def quotes_update(line: str) -> bool:
+    """Return whether a line that `find_update` has rejected still holds an update, as a line of source code can."""
+    return "faultline" in line and _UPDATE_START.search(line) is not None
+
+
+def split_joined(line: str) -> Iterator[str]:
+    """Yield each of the whole state lines that `line` joins, and then the rest."""
+    start = 0
+    for marker, next_marker in pairwise(_UPDATE_START.finditer(line)):
+        try:
+            _, end = _DECODER.raw_decode(line, marker.end())
+        except (ValueError, RecursionError):
+            break
+        if end > next_marker.start():
+            break
+        yield line[start:end]
+        start = end
+    yield line[start:]
 
 
 def parse_update(text: str) -> dict[str, Any]:

@@ -94,6 +94,11 @@ class StateLog(msgspec.Struct, frozen=True, dict=True):
         """Whether the entries have their own index."""
         return bool(self.entries) and _find_key(self.entries[0], "index") is not None
 
+    @property
+    def starts_with_placeholder(self) -> bool:
+        """Whether entry 1 has term 0, and does not itself claim to have that index."""
+        return self.holds(1) and not self.term(1) and not _find_key(self.entry(1), "index")
+
     def is_stub(self, index: int) -> bool:
         """Return whether an entry may only mark the end of a snapshot, as the first of many compacted logs does."""
         entry = self.entry(index)

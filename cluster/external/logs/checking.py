@@ -2,83 +2,97 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Final, NamedTuple
+from typing import Final
 
 from cluster.check.invariants.election_safety import ElectionSafety
-from cluster.check.states.groups import Group, GroupReader, Reading, Tally
+from cluster.check.states.advice import Doubt
+from cluster.check.states.groups import Group, Reading, Tally
+from cluster.check.states.lines import quotes_update
+from cluster.check.states.members import Ignored
+from cluster.check.states.raft import LOG_CHECKS
+from cluster.check.states.runner import Case
 from cluster.core.errors import UsageError
-from cluster.core.types import SECOND, Micros
 from cluster.external.logs.files import INSTRUCTIONS
 from cluster.external.logs.journal import Journal
+from cluster.external.logs.mistakes import Mistake
+from cluster.external.logs.reading import LogLine, LogReader
 from cluster.telemetry.verdict import Verdict
 from cluster.text.phrases import format_count
 
-_TIME: Final = re.compile(r"(?<![\d:])(\d\d):(\d\d):(\d\d(?:\.\d+)?)")
-_PREFIX_CHARS_MAX: Final = 60  # a later time is part of the message
-_OTHER_GAP_MAX_US: Final[Micros] = 60 * SECOND  # other lines can have another time zone, or a time of another event
 _OTHER_VIOLATIONS_MAX: Final = 5
-_DAY_US: Final[Micros] = 24 * 3_600 * SECOND
-
-
-class LogLine(NamedTuple):
-    """`at_us` is the test's last timestamp so far, if any. `group` has already been changed by the line."""
-
-    number: int
-    text: str
-    at_us: Micros | None
-    group: Group
-    reading: Reading | None
-
-
-def read_log(lines: Iterable[str]) -> Iterator[LogLine]:
-    reader = GroupReader()
-    at_us = None
-    for number, text in enumerate(lines, 1):
-        group = reader.group
-        reading = reader.read_line(text, number)
-        if reader.group is not group:  # the logs of parallel runs can be concatenated
-            at_us = None
-        if (reading is not None or at_us is not None) and (stamp := _TIME.search(text, 0, _PREFIX_CHARS_MAX)):
-            time_us = round((int(stamp[1]) * 3_600 + int(stamp[2]) * 60 + float(stamp[3])) * SECOND)
-            # Midnight is a step forward, and a line that is slightly late is none.
-            gap_us = 0 if at_us is None else (time_us - at_us) % _DAY_US
-            gap_max_us = _OTHER_GAP_MAX_US if reading is None else _DAY_US // 2
-            at_us = time_us if at_us is None else at_us + (gap_us if gap_us < gap_max_us else 0)
-        yield LogLine(number, text, at_us, reader.group, reading)
+# Go prints the results of subtests after the last of them. An older one's failure is still reported, without its story.
+_WAITING_TESTS_MAX: Final = 100
 
 
 @dataclass
 class LogReport:
-    """The results of all tests that have state lines.
+    """The results of all tests. Each node's state line counts in either `state_line_count` or `ignored`.
 
     Attributes:
-        shown: The first test with a violation, or else the first that failed or lost state, or else the last.
+        shown: The first test with a violation, or else the first that failed or lost state, or else the last. It is
+            None if no test could be checked.
+        first_failure: The first failed test, which may have no state lines.
         warnings, warning_counts: The first text of each code, and the number of its lines.
         other_violations: The first violation of each of the next tests after `shown`.
         first_loss, loss_count: The restarts that lost state.
     """
 
-    shown: Journal
+    shown: Journal | None = None
     state_line_count: int = 0
+    ignored: Counter[Ignored] = field(default_factory=Counter)
     test_count: int = 0
     violated_count: int = 0
     failed_count: int = 0
+    first_failure: Case | None = None
     checks: Tally = field(default_factory=Tally)
     warnings: dict[str, str] = field(default_factory=dict)
     warning_counts: Counter[str] = field(default_factory=Counter)
     other_violations: list[str] = field(default_factory=list)
     first_loss: str = ""
     loss_count: int = 0
+    _cluster_doubt: Doubt | None = None
+    _first_mistake: Mistake | None = None
+    _shift: Doubt | None = None
+    _has_committed_whole_log: bool = False
+
+    @property
+    def doubt(self) -> Doubt | None:
+        """Why the checks may have missed a violation."""
+        return self._cluster_doubt or (None if self._has_committed_whole_log else self._shift)
+
+    @property
+    def mistake(self) -> Mistake | None:
+        """A mistake in the reports that can explain the shown violation. All tests report with the same code."""
+        if self.shown is None or not self.shown.violations:
+            return None
+        mistake = _name_mistake(self.shown) or self._first_mistake
+        if self._shift and not self._has_committed_whole_log:
+            mistake = Mistake(self._shift.problem, self._shift.remedy, is_in_log=True)
+        if mistake and mistake.is_in_log and self.shown.violations[0].check_name not in LOG_CHECKS:
+            return None
+        return mistake
+
+    def add_reading(self, number: int, reading: Reading) -> None:
+        for code, text in reading.warnings.items():
+            self.warnings.setdefault(code, f"line {number}: {text}")
+            self.warning_counts[code] += 1
+        if reading.ignored:
+            self.ignored[reading.ignored] += 1
+        if reading.doubt and self._cluster_doubt is None:
+            self._cluster_doubt = Doubt(f"{reading.doubt.problem} (line {number})", reading.doubt.remedy)
 
     def add_test(self, test: Journal) -> None:
-        self.failed_count += test.has_failed
-        if not test.group.names:
+        if test.group.cluster.is_mixed:
+            self.ignored[Ignored.UNKNOWN_CLUSTER] += test.state_line_count
             return
-        if _rank(test) > _rank(self.shown) or not _rank(self.shown):
+        self.state_line_count += test.state_line_count
+        self._first_mistake = self._first_mistake or _name_mistake(test)
+        self._shift = self._shift or test.group.advice.find_shift()
+        self._has_committed_whole_log |= test.group.advice.has_committed_whole_log
+        if self.shown is None or _rank(test) > _rank(self.shown) or not _rank(self.shown):
             self.shown = test
         elif test.story and len(self.other_violations) < _OTHER_VIOLATIONS_MAX:
             self.other_violations.append(f"{test.test or 'a test'}, from line {test.first_line}: {test.story.headline}")
@@ -113,6 +127,9 @@ class LogReport:
             )
         if is_strict and self.list_warnings():
             return Verdict.VIOLATION, "--strict makes warnings failures"
+        if self.doubt:
+            failures = f", and {format_count(self.failed_count, 'test')} failed" if self.failed_count else ""
+            return Verdict.UNKNOWN, f"the checks may have missed a violation{failures}"
         if self.failed_count:
             return Verdict.UNKNOWN, f"no invariant was violated, but {format_count(self.failed_count, 'test')} failed"
         if not self.checks.counts[ElectionSafety.name]:
@@ -122,28 +139,54 @@ class LogReport:
 
 
 def _rank(test: Journal) -> int:
-    return 3 if test.violations else 2 if test.has_failed else 1 if test.losses else 0
+    if test.violations:
+        return 3
+    if test.failure:
+        return 2
+    return 1 if test.losses else 0
+
+
+def _name_mistake(test: Journal) -> Mistake | None:
+    mistake = test.mistakes.mistake
+    return mistake and mistake._replace(evidence=test.name_nodes(mistake.evidence))
 
 
 def check_log(name: str, lines: Iterable[str]) -> LogReport:
     """Raise `UsageError` if no state line names its node."""
-    test = Journal(Group("", is_whole_cluster=True), 1)
-    report = LogReport(test)
-    for line in read_log(lines):
-        if line.group is not test.group:
-            report.add_test(test)
-            test = Journal(line.group, line.number)
-        if line.reading is None:
-            test.add_output(line.number, line.text)
-            continue
-        for code, text in line.reading.warnings.items():
-            report.warnings.setdefault(code, f"line {line.number}: {text}")
-            report.warning_counts[code] += 1
-        if line.reading.node:
-            report.state_line_count += 1
-            test.add_reading(line.number, line.reading, line.at_us)
-    report.add_test(test)
-    if not report.test_count:
+    report = LogReport()
+    reader = LogReader(lines)
+    journals: dict[Group, Journal] = {}  # the tests that are not in the report yet
+    for line in reader:
+        _add_line(report, journals, line)
+    for test in journals.values():
+        report.add_test(test)
+    for runner in reader.runners:
+        report.failed_count += runner.failed_count
+        report.first_failure = report.first_failure or runner.first_failure
+    if not report.test_count and not report.doubt:
         problem = next(iter(report.warnings.values()), "no node reports its state")
         raise UsageError(f"{name}: {problem}; {INSTRUCTIONS}")
     return report
+
+
+def _add_line(report: LogReport, journals: dict[Group, Journal], line: LogLine) -> None:
+    if line.reading is None:
+        if quotes_update(line.text):
+            report.ignored[Ignored.QUOTED] += 1
+        if line.group in journals and line.case in (line.group.cluster.owner, journals[line.group].failure):
+            journals[line.group].last_line = line.number
+        return
+    report.add_reading(line.number, line.reading)
+    if not line.reading.node:
+        return
+    if line.group not in journals:
+        _add_finished_tests(report, journals)
+        journals[line.group] = Journal(line.group, line.package)
+    journals[line.group].add_reading(line, line.reading)
+
+
+def _add_finished_tests(report: LogReport, journals: dict[Group, Journal]) -> None:
+    for group in list(journals):
+        has_result = group.cluster.owner.root.has_ended
+        if group.cluster.is_closed and (has_result or len(journals) > _WAITING_TESTS_MAX):
+            report.add_test(journals.pop(group))

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import re
 from array import array
-from bisect import bisect_left
-from collections.abc import Iterable
-from itertools import islice
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from msgspec.structs import replace
@@ -16,10 +15,12 @@ from cluster.causes.own.run import ObservedRun
 from cluster.check.states.fields import ProgramState
 from cluster.check.states.lines import strip_colors
 from cluster.check.violation import Violation
+from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros, NodeId
-from cluster.external.logs.checking import LogLine, check_log, read_log
+from cluster.external.logs.checking import check_log
 from cluster.external.logs.files import Input
 from cluster.external.logs.journal import Journal
+from cluster.external.logs.reading import LogLine, LogReader
 from cluster.external.states.node_states import build_violation_event
 from cluster.telemetry.events import CheckStatusChanged, LabOpened, ProcessChanged
 from cluster.telemetry.reported_state import ID_FIELD
@@ -34,10 +35,13 @@ _LOGGER_TIME: Final = re.compile(
 
 
 class LogRun(ObservedRun):
-    """The test that `faultline check` shows. Every line has a time of its own. `notice` says what is left out."""
+    """The test that `faultline check` shows. Each line has its own time. `notice` says what is doubtful or omitted."""
 
     def __init__(self, source: Input) -> None:
         report = check_log(source.name, source.read_lines())
+        doubt = report.doubt.describe() if report.doubt else ""
+        if report.shown is None:
+            raise UsageError(f"{source.name}: {doubt}")
         test = self.test = report.shown
         super().__init__(_build_opening(test), over=True)
         last = (
@@ -47,10 +51,14 @@ class LogRun(ObservedRun):
         )
         self._first_line = max(test.first_line, last - _LINES_MAX)
         is_whole = (self._first_line, last) == (test.first_line, test.last_line)
-        self.notice = "" if is_whole else f"this test is long, so only lines {self._first_line} to {last} are shown"
-        self._times = array("q")  # of the lines from `_first_line` on
+        notices = [report.mistake.describe() if report.mistake else doubt]
+        if not is_whole:
+            notices.append(f"this test is long, so only lines {self._first_line} to {last} are shown")
+        self.notice = "\n".join(filter(None, notices))
+        self._numbers = array("q")  # of the shown lines
+        self._times = array("q")
         self._states: dict[NodeId, tuple[int, ProgramState]] = {}  # with their epochs
-        self._add_lines(islice(read_log(source.read_lines()), self._first_line - 1, last))
+        self._add_lines(self._select_lines(source, last))
         self.merge_until(self._times[-1] + 1)
         self._evidence.story = self.build_story()
 
@@ -63,10 +71,21 @@ class LogRun(ObservedRun):
         return replace(story, lines=tuple(replace(line, at_us=self._find_time(line.at_us)) for line in story.lines))
 
     def find_line(self, step: int) -> int:
-        return self._first_line + bisect_left(self._times, self.at_us(step))
+        position = bisect_left(self._times, self.at_us(step))
+        return self._numbers[min(position, len(self._numbers) - 1)]
 
     def _find_time(self, number: int) -> Micros:
-        return self._times[max(0, number - self._first_line)]
+        return self._times[max(0, bisect_right(self._numbers, number) - 1)]
+
+    def _select_lines(self, source: Input, last: int) -> Iterator[LogLine]:
+        """Yield the lines of the test, without those of other processes and clusters."""
+        for line in LogReader(source.read_lines()):
+            if line.package != self.test.package or line.number < self._first_line:
+                continue
+            if line.number > last:
+                return
+            if line.reading is None or line.group.cluster.start_us == self.test.first_line:
+                yield line
 
     def _add_lines(self, lines: Iterable[LogLine]) -> None:
         origin_us = None
@@ -77,6 +96,7 @@ class LogRun(ObservedRun):
             else:
                 origin_us = line.at_us - at_us - 1 if origin_us is None else origin_us
                 at_us = max(at_us + 2, line.at_us - origin_us)  # a kill follows its line
+            self._numbers.append(line.number)
             self._times.append(at_us)
             if line.reading is None:
                 self._add_text(line.text, at_us)

@@ -26,6 +26,12 @@ INSTRUCTIONS: Final = (
 )
 _STATE_LINE: Final = re.compile(rb"faultline[-_]state:?(?:\x1b\[[\d;:]*m|[ \t])*\{")
 _INVOCATION: Final = re.compile(rb"""[:"']invoke\b|\b\d+\s+invoke\s""")  # every history has one
+# An invocation in the syntax of a history, also inside a JSON string. A program's own output can have the bare word.
+_OPERATION: Final = re.compile(
+    rb"(?:\d|\\t)\s*:invoke(?:\s|\\t)+:\w|:type\s+:invoke\b|\d\tinvoke\t\w"
+    rb'|"type\\?"\s*:\s*\\?":?invoke\\?"[^{}]{0,500}"(?:process|f)\\?"'
+    rb'|"(?:process|f)\\?"[^{}]{0,500}"type\\?"\s*:\s*\\?":?invoke\\?"'
+)
 _REPRO: Final = re.compile(rb'"format":\s*"faultline repro')
 _PREAMBLE_BYTES_MAX: Final = 64 * MIB  # nodes report as they start, so a large history need not be searched to its end
 _OVERLAP_BYTES: Final = 64
@@ -50,6 +56,10 @@ class Input(NamedTuple):
     @property
     def may_be_history(self) -> bool:
         return self._contains(_INVOCATION)
+
+    @property
+    def has_operations(self) -> bool:
+        return self._contains(_OPERATION)
 
     @property
     def may_be_repro(self) -> bool:

@@ -5,23 +5,29 @@ Its times are line numbers. Its memory is bounded, however long the test is.
 
 from __future__ import annotations
 
-import re
 from collections import deque
 from collections.abc import Sequence
+from itertools import chain
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import FailureStory, LineKind, StoryLine
 from cluster.causes.own.failure_story.proofs import describe_states
+from cluster.check.invariants.leader_completeness import LeaderCompleteness
 from cluster.check.invariants.monitor import forget_oldest
 from cluster.check.invariants.monotonic_commit import MonotonicCommit
 from cluster.check.invariants.monotonic_term import MonotonicTerm
-from cluster.check.states.groups import INSTANCE_FIELD, TEST_FIELD, Group, Reading
+from cluster.check.states.groups import Group, Reading
 from cluster.check.states.log import ENTRIES_MAX
+from cluster.check.states.members import INSTANCE_FIELD, TEST_FIELD
+from cluster.check.states.quorums import ElectionRestriction
+from cluster.check.states.runner import Case
 from cluster.check.states.step import RaftState, Step
 from cluster.check.violation import Violation
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.logs.mistakes import MistakeFinder
+from cluster.external.logs.reading import LogLine
 from cluster.external.states.node_states import build_violation_event
 from cluster.telemetry.server_names import substitute_names
 from cluster.text.event_phrases import format_election
@@ -31,8 +37,6 @@ _LINES_KEPT_MAX: Final = 100_000
 _EVENTS_KEPT_MAX: Final = 1_000
 _SHOWN_MAX: Final = 3  # of elections, and of restarts, so that a story fits on a screen
 _LAST_PERIOD_US: Final[Micros] = 10 * SECOND  # 6.5840's tester waits this long for an agreement
-_FAILURE: Final = re.compile(r"--- FAIL: (\S+) \(([\d.]{1,9})s\)|^panic: |^WARNING: DATA RACE")
-_TEST_MESSAGE: Final = re.compile(r"^ +\w+\.go:\d+: (.+)|^Fatal: (.+)|^(panic: .+|WARNING: DATA RACE)")
 _MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}" (in Go, Instance).'
 _MARK_TESTS: Final = f'If a new test began there, use `go test -v`, or report "{TEST_FIELD}".'
 
@@ -45,23 +49,22 @@ class Loss(NamedTuple):
 
 
 class Journal:
-    """Add the lines of `group`'s test in order, each with the time of the log's last timestamp, or None.
+    """Add the lines of `group`'s test in order.
 
     Attributes:
         lacks_start: Whether the test has no title, and its first state is already past the first election.
-        has_failed, message: Whether the test itself has reported a failure, and its last message.
     """
 
-    def __init__(self, group: Group, first_line: int) -> None:
+    def __init__(self, group: Group, package: str) -> None:
         self.group = group
-        self.first_line = self.last_line = first_line
-        self.test = group.test
+        self.first_line = self.last_line = group.cluster.start_us
+        self.package = package
+        self.state_line_count = 0
+        self.mistakes = MistakeFinder()
         self.violations: list[Violation] = []
         self.story: FailureStory | None = None
         self.losses = deque[Loss](maxlen=_EVENTS_KEPT_MAX)
         self.lacks_start = False
-        self.has_failed = False
-        self.message = ""
         self._states: dict[NodeId, RaftState] = {}  # without the changes of a killed instance
         self._kills: dict[NodeId, StoryLine] = {}
         self._restarts: dict[NodeId, StoryLine] = {}
@@ -69,35 +72,50 @@ class Journal:
         self._elections = deque[StoryLine](maxlen=_EVENTS_KEPT_MAX)
         self._last_commit: StoryLine | None = None
         self._highest_commit = 0
+        self._committed_term = 0  # of that entry, or 0 if it is unknown
+        self._wrong_vote: tuple[NodeId | None, int] | None = None  # the candidate and the term that the story blames
         self._origins: dict[int, tuple[str, Micros | None]] = {}  # each state line's source and time
         self._start_us: Micros | None = None
-        self._end_us: Micros = 0
+        self._last_us: Micros = 0
 
-    def add_output(self, number: int, line: str) -> None:
-        self.last_line = number
-        if message := _TEST_MESSAGE.match(line):
-            self.message = next(filter(None, message.groups())).strip()[:200]
-        if failure := _FAILURE.search(line):
-            self.has_failed = True
-            self.test = self.test or (failure[1] or "")[:80]
-            # A stalled cluster prints no state, so only the test's duration shows how long it has waited.
-            if self._start_us is not None and (seconds := re.fullmatch(r"\d+\.?\d*", failure[2] or "")):
-                self._end_us = max(self._end_us, self._start_us + int(float(seconds[0]) * SECOND))
+    @property
+    def failure(self) -> Case | None:
+        """The failed test or subtest that used these nodes, if any."""
+        owner = self.group.cluster.owner
+        if owner.failure and not owner.failure.has_nodes:
+            return owner.failure
+        return next((case for case in owner.list_lineage() if case.failure is case), None)
 
-    def add_reading(self, number: int, reading: Reading, at_us: Micros | None) -> None:
-        self.last_line = number
+    @property
+    def test(self) -> str:
+        return self.group.cluster.test
+
+    @property
+    def _end_us(self) -> Micros:
+        if self._start_us is None or self.failure is None:
+            return self._last_us
+        # A stalled cluster prints no state, so only the test's duration shows how long it has waited.
+        return max(self._last_us, self._start_us + int(self.group.cluster.owner.duration_s * SECOND))
+
+    def add_reading(self, line: LogLine, reading: Reading) -> None:
+        number = self.last_line = line.number
+        at_us = line.at_us
+        self.state_line_count += 1
+        if line.stamp_us is not None and not reading.is_killed:
+            self.mistakes.observe_stamp(reading.node, number, line.stamp_us)
         self._origins[number] = (reading.source, at_us)
         if len(self._origins) > 2 * _LINES_KEPT_MAX:
             self._origins = dict(list(self._origins.items())[-_LINES_KEPT_MAX:])
         if at_us is not None:
             self._start_us = at_us if self._start_us is None else self._start_us
-            self._end_us = max(self._end_us, at_us)
+            self._last_us = max(self._last_us, at_us)
         for step in reading.steps:
             self.lacks_start |= not (self._states or self.test) and step.after.term > 1
             if step.before_restart:
                 self._add_restart(step.after)
             if not reading.is_killed:
                 self._add_step(step)
+                self.mistakes.observe_step(step)
         if reading.is_killed:
             self._kills.setdefault(
                 reading.node, StoryLine(number, "state", (reading.node,), f"{reading.node} is killed")
@@ -105,6 +123,9 @@ class Journal:
         self.violations += reading.violations
         if self.violations and self.story is None:
             self.story = self._build_story(self.violations[0])
+            voter = self._states.get(reading.node)
+            if voter and self.story.check == ElectionRestriction.name:
+                self._wrong_vote = (voter.vote, voter.term)
 
     def _add_step(self, step: Step) -> None:
         state = self._states[step.after.node] = step.after
@@ -114,8 +135,11 @@ class Journal:
             forget_oldest(append_lines, ENTRIES_MAX)
         if state.led_term not in (None, step.before.led_term):
             self._elections.append(_describe(state, format_election(state.term), "role"))
+            if (state.node, state.term) == self._wrong_vote:
+                self._add_consequence(state)
         if state.commit > self._highest_commit:
             self._highest_commit = state.commit
+            self._committed_term = step.log.term(state.commit) if step.log.holds(state.commit) else 0
             self._last_commit = _describe(state, f"commits entry {state.commit}")
 
     def _add_restart(self, new: RaftState) -> None:
@@ -152,18 +176,46 @@ class Journal:
         elections = [line for line in self._elections if line.at_us <= last]
         # The last election before the proof says who led at its start.
         elections = elections[-min(_SHOWN_MAX, 1 + sum(line.at_us > first for line in elections)) :]
+        votes = self._list_wrong_votes(violation)
         # One line of the log appears once, unless a restart precedes the fact that it shows.
         stated = {line.at_us for line in proof.lines}
-        context = {line.at_us: line for line in (*elections, *restarts, *(line for loss in losses for line in loss))}
+        context = {line.at_us: line for line in (*elections, *votes, *restarts, *chain(*losses))}
         lines = [line for line in context.values() if line.at_us not in stated or line.kind == "repair"]
         is_reset = violation.check_name in (MonotonicTerm.name, MonotonicCommit.name)
-        advice = ((_MARK_RESTARTS, any(self.group.instances.values())), (_MARK_TESTS, self.group.test))
+        advice = ((_MARK_RESTARTS, self.group.cluster.has_instances), (_MARK_TESTS, self.test))
         remark = " ".join(text for text, is_marked in advice if is_reset and not is_marked)
         return self._display(replace(proof, lines=(*lines, *proof.lines), remark=remark))
 
+    def _lacks_committed_entry(self, state: RaftState) -> bool:
+        if state.log.holds(self._highest_commit):
+            return self._committed_term not in (0, state.log.term(self._highest_commit))
+        return state.log.last_index < self._highest_commit
+
+    def _list_wrong_votes(self, violation: Violation) -> list[StoryLine]:
+        """List who voted for a leader that lacks their committed entry. No check does so if lines name no instance."""
+        leader = self._states.get(violation.observations[-1].node)
+        if violation.check_name != LeaderCompleteness.name or leader is None:
+            return []
+        lines = []
+        for voter in self._states.values():
+            is_for_leader = voter is not leader and (voter.term, voter.vote) == (leader.term, leader.node)
+            if is_for_leader and not self._lacks_committed_entry(voter):
+                text = f"votes for {leader.node} in term {voter.term}, although it has entry {self._highest_commit}"
+                lines.append(_describe(replace(voter, at_us=voter.vote_us), text))
+        return lines[:_SHOWN_MAX]
+
+    def _add_consequence(self, leader: RaftState) -> None:
+        """Add the election that a wrong vote has led to. The checks stop at the vote."""
+        assert self.story is not None
+        text = format_election(leader.term)
+        if self._lacks_committed_entry(leader):
+            text += f", without committed entry {self._highest_commit}"
+        addition = self._display(FailureStory("", "", (_describe(leader, text, "role"),)), has_places=False)
+        self.story = replace(self.story, lines=(*self.story.lines, *addition.lines))
+
     def describe(self) -> FailureStory:
         """Return the story that says most about the test."""
-        return self.story or (self.describe_loss() if self.losses and not self.has_failed else self.describe_end())
+        return self.story or (self.describe_loss() if self.losses and not self.failure else self.describe_end())
 
     def describe_loss(self) -> FailureStory:
         return self._display(FailureStory("", "A restart lost state, so a persist may be missing.", self.losses[0]))

@@ -8,8 +8,9 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from cluster.check.states.fields import ProgramState, read_name
-from cluster.check.states.groups import INSTANCE_FIELD, TEST_FIELD, GroupReader, Reading, Tally
+from cluster.check.states.groups import GroupReader, Reading, Tally
 from cluster.check.states.log import is_number
+from cluster.check.states.members import INSTANCE_FIELD, TEST_FIELD
 from cluster.check.violation import Violation
 from cluster.core.types import Micros, NodeId, Role, is_node_id
 from cluster.telemetry.reported_state import HOSTED_FIELD, ID_FIELD, to_raft_role
@@ -49,16 +50,21 @@ class HostedNodes:
 
     def read_line(self, line: str, at_us: Micros) -> Reading | None:
         """Return None unless `line` is a state line. Its violations cite the host, and name the nodes in their text."""
-        group = self._reader.group
+        groups = self._reader.open_groups
         reading = self._reader.read_line(line, at_us)
-        if self._reader.group is not group:
-            self._tally.add(group)
-        if reading:
-            reading.violations = list(map(self._attribute, reading.violations))
+        if reading is None:
+            return None
+        for group in groups:
+            if group not in self._reader.open_groups:
+                self._tally.add(group)
+        if reading.doubt:
+            reading.warnings["state cluster"] = reading.doubt.describe()
+        reading.violations = list(map(self._attribute, reading.violations))
         return reading
 
     def add_current_test(self, tally: Tally) -> None:
-        tally.add(self._reader.group)
+        for group in self._reader.open_groups:
+            tally.add(group)
 
     def list_states(self) -> dict[str, ProgramState]:
         group = self._reader.group

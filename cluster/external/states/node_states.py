@@ -13,9 +13,10 @@ from msgspec.structs import replace
 from cluster.check.states.advice import ReportAdvice
 from cluster.check.states.custom import CONFIRM_US, CustomInvariant
 from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState
-from cluster.check.states.groups import LINE_FIELDS, Reading, Tally
+from cluster.check.states.groups import Reading, Tally
 from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState
+from cluster.check.states.members import LINE_FIELDS
 from cluster.check.states.raft import RaftChecks
 from cluster.check.states.step import Step
 from cluster.check.states.tracker import StateTracker
@@ -114,9 +115,9 @@ class NodeStates:
 
     def finish(self) -> None:
         """Give the warnings that need the whole run."""
-        if warning := self._advice.describe_shift():
+        if shift := self._advice.find_shift():
             self._is_shifted = True
-            self._outbox.report_problem("", "shifted indexes", warning, ProblemKind.WARNING)
+            self._outbox.report_problem("", "shifted indexes", shift.describe(), ProblemKind.WARNING)
 
     def add_to(self, counts: TrafficCounted) -> TrafficCounted:
         checks, gaps = self.summarize()

@@ -107,6 +107,7 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
   3  unknown or vacuous
   4  out of memory or internal error
 """
+_UNCHECKED_STATES = "this is a history, so its state lines were not checked; to check them, remove the operations"
 _WORKERS_MAX = 8
 _WORKER_FILE_BYTES_MAX = 16 * MIB
 
@@ -237,17 +238,23 @@ def _check_and_print(
         return check(None)
     with open_input(history) as source:
         is_log = source.has_state_lines
+        history_error = None
         try:
             if not is_log or source.may_be_history:  # Maelstrom's jepsen.log can have the nodes' state lines too
-                return check(source.read_copy())
+                checked = check(source.read_copy())
+                if is_log:
+                    print(f"faultline: {source.name}: {_UNCHECKED_STATES}", file=sys.stderr)
+                return checked
         except UsageError as error:
             if not is_log and source.is_other_text:
                 raise UsageError(f"{error}. There are no state lines either; {INSTRUCTIONS}") from None
             if not is_log:
                 raise
+            if source.has_operations:
+                history_error = error
         from tui.cli.debug.check_log import check_and_print_log  # slow to import
 
-        verdict, document = check_and_print_log(source, is_strict=options.strict, as_json=as_json)
+        verdict, document = check_and_print_log(source, history_error, is_strict=options.strict, as_json=as_json)
         return _Checked(verdict.exit_code, verdict.history_word, document)
 
 

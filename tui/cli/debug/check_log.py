@@ -5,8 +5,13 @@ from __future__ import annotations
 import sys
 from typing import Any
 
+from cluster.causes.own.failure_story.model import FailureStory
+from cluster.check.states.members import Ignored
+from cluster.check.states.runner import Case
+from cluster.core.errors import UsageError
 from cluster.external.logs.checking import LogReport, check_log
 from cluster.external.logs.files import Input
+from cluster.external.logs.journal import Journal
 from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.unchecked import describe_unchecked
@@ -19,78 +24,163 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row
 
-_WRONG_REPORTS = (
-    "if that code is right, check the reports: print them under the node's lock, after it has loaded its state, "
-    "with the right roles, and with the log's first index after a snapshot"
-)
+_REASONS = {
+    Ignored.MALFORMED: "malformed",
+    Ignored.QUOTED: "in quotes, like source code",
+    Ignored.NO_ID: "without faultline_id",
+    Ignored.KILLED: "from killed instances",
+    Ignored.REPLACED: "from replaced instances",
+    Ignored.UNKNOWN_CLUSTER: "of an unknown cluster",
+}
 
 
-def check_and_print_log(source: Input, *, is_strict: bool, as_json: bool) -> tuple[Verdict, dict[str, Any]]:
-    """Return the verdict. With `as_json`, also return the report; otherwise, print it."""
+def check_and_print_log(
+    source: Input, history_error: UsageError | None, *, is_strict: bool, as_json: bool
+) -> tuple[Verdict, dict[str, Any]]:
+    """Return the verdict. With `as_json`, also return the report; otherwise, print it.
+
+    `history_error` says why the client operations in the file could not be checked. It is raised unless the state lines
+    show a violation, because no other verdict would cover the whole file.
+    """
     progress = ProgressPrinter(source.name)
     try:
         report = check_log(source.name, progress.track_lines(source.read_lines()))
+    except UsageError as error:
+        raise history_error or error from None
     finally:
         progress.end()
+    if history_error and not report.violated_count:
+        raise history_error
+    if history_error:
+        report.warnings["history"] = f"the client operations were not checked: {history_error}"
     verdict, reason = report.decide(is_strict=is_strict)
     if as_json:
         return verdict, _build_document(report, verdict)
-    test = report.shown
     style = ReportStyle(sys.stdout)
-    lines = style.format_story(test.story) if test.story else []
-    if test.has_failed and not test.story:
-        lines = style.format_story(test.describe_end(), "FAILED")
-    elif test.losses and not test.story:
-        lines = style.format_story(test.describe_loss(), "WARNING")
-    rows = _list_rows(report, source)
-    if lines and not source.is_copy:
+    heading, story = _choose_story(report)
+    lines = _format_caveat(report, style)
+    if story:
+        lines += style.format_story(story, heading)
+    rows = _list_rows(report, source, story)
+    if story and story.lines and not source.is_copy:
         rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(source.name)}"))
     rows.append(("verdict", ": ".join(filter(None, (verdict.upper(), reason)))))
     print(TerminalText("\n".join([*lines, *style.format_rows((label, mask_controls(text)) for label, text in rows)])))
     return verdict, {}
 
 
-def _list_rows(report: LogReport, source: Input) -> list[Row]:
+def _format_caveat(report: LogReport, style: ReportStyle) -> list[str]:
+    """Say first why the rest of the report cannot be trusted."""
+    if mistake := report.mistake:
+        problem = f"The state lines may be wrong, and not your Raft: {mistake.evidence}"
+        return style.format_story(_build_headline(problem, mistake.remedy), "CAUTION")
+    if report.doubt and not report.violated_count:
+        return style.format_story(_build_headline(*report.doubt), "UNKNOWN")
+    return []
+
+
+def _build_headline(*clauses: str) -> FailureStory:
+    sentences = (f"{clause[0].upper()}{clause[1:]}." for clause in clauses)
+    return FailureStory("", mask_controls(" ".join(sentences)), ())
+
+
+def _choose_story(report: LogReport) -> tuple[str, FailureStory | None]:
     test = report.shown
+    if test and test.story:
+        return "VIOLATION", test.story
+    if test and test.failure:
+        return "FAILED", test.describe_end()
+    if failure := report.first_failure:
+        headline = f"{failure.name or 'A test'} failed, but no checked state line is known to belong to it."
+        return "FAILED", FailureStory("", mask_controls(headline), ())
+    if test and test.losses:
+        return "WARNING", test.describe_loss()
+    return "", None
+
+
+def _list_rows(report: LogReport, source: Input, story: FailureStory | None) -> list[Row]:
     tests = f" in {report.test_count:,} tests" if report.test_count > 1 else ""
-    rows = [("log", f"{source.name}: {format_count(report.state_line_count, 'state line')}{tests}")]
-    if test.story or test.has_failed:
-        result = ": ".join(filter(None, ("failed", test.message))) if test.has_failed else "reported no failure"
-        rows.append(("test", f"{test.test or 'the test'}, from line {test.first_line}, {result}"))
-    elif not test.losses:
+    rows = [("log", f"{source.name}: checked {format_count(report.state_line_count, 'state line')}{tests}")]
+    if report.ignored:
+        counts = (f"{format_count(count, 'line')} {_REASONS[reason]}" for reason, count in report.ignored.items())
+        rows.append(("ignored", "; ".join(counts)))
+    test = report.shown
+    if test and (test.story or test.failure):
+        rows += _list_test_rows(test)
+    elif test and not story and not report.doubt:
         rows.append(("last test", test.describe_end().headline))
-    rows += [
-        ("violation", f"line {each.at_us}: {display_check(each.check_name)}: {test.name_nodes(each.evidence)}")
-        for each in test.violations[1:]
-    ]
+    if (failure := report.first_failure) and not (test and test.failure):
+        rows.append(("test", _describe_result(failure.name or "a test", failure.start_us, failure)))
     rows += [("also in", each) for each in report.other_violations]
-    if test.story:
-        rows.append(("note", _WRONG_REPORTS))
-    else:
-        rows += [("checked", ", ".join(map(display_check, report.checks.counts)))] if report.checks.counts else []
-        rows += [("unchecked", describe_unchecked(report.checks.gaps))] if report.checks.gaps else []
-    warnings = (
-        report.list_line_warnings() if test.losses and (test.story or not test.has_failed) else report.list_warnings()
-    )
-    return [*rows, *(("warning", each) for each in warnings), *(("note", each) for each in report.checks.notes)]
+    if report.checks.counts and not report.violated_count:
+        rows.append(("checked", ", ".join(map(display_check, report.checks.counts))))
+    if report.checks.gaps and not report.violated_count:
+        rows.append(("unchecked", describe_unchecked(report.checks.gaps)))
+    shows_loss = test and test.losses and (test.story or not report.failed_count)
+    warnings = report.list_line_warnings() if shows_loss else report.list_warnings()
+    rows += [("warning", each) for each in warnings]
+    return rows + [("note", each) for each in _list_notes(report)]
+
+
+def _list_test_rows(test: Journal) -> list[Row]:
+    rows = [("test", _describe_result(_name_test(test) or "the test", test.first_line, test.failure))]
+    if test.story and test.failure:
+        rows.append(("ending", test.describe_end().headline))
+    for each in test.violations[1:]:
+        evidence = test.name_nodes(each.evidence)
+        rows.append(("violation", f"line {each.at_us}: {display_check(each.check_name)}: {evidence}"))
+    return rows
+
+
+def _name_test(test: Journal) -> str:
+    """Name the subtest that failed, if it used its parent's nodes."""
+    if test.failure and test.failure.name and not test.group.cluster.label:
+        return test.failure.name
+    return test.test
+
+
+def _describe_result(name: str, first_line: int, failure: Case | None) -> str:
+    if failure is None:
+        return f"{name}, from line {first_line}, reported no failure"
+    message = f": {failure.message}" if failure.message else ""
+    return f"{name}, from line {first_line}, failed{message}"
+
+
+def _list_notes(report: LogReport) -> list[str]:
+    """List the notes, with the report's doubt only if the first lines do not have it."""
+    if report.doubt is None:
+        return report.checks.notes
+    doubt = report.doubt.describe()
+    notes = [note for note in report.checks.notes if note != doubt]
+    is_caution = report.mistake is not None and report.mistake.evidence == report.doubt.problem
+    return [doubt, *notes] if report.violated_count and not is_caution else notes
 
 
 def _build_document(report: LogReport, verdict: Verdict) -> dict[str, Any]:
     test = report.shown
+    failure = (test and test.failure) or report.first_failure
     return {
         "verdict": verdict.history_word,
         "kind": "log",
         "state_lines": report.state_line_count,
+        "ignored_lines": {reason.value: count for reason, count in report.ignored.items()},
+        "doubt": report.doubt and report.doubt.describe(),
+        "reporting_mistake": report.mistake and report.mistake.describe(),
         "tests": {"total": report.test_count, "violated": report.violated_count, "failed": report.failed_count},
-        "test": test.test,
-        "violations": [
-            {"check": each.check_name, "line": each.at_us, "evidence": test.name_nodes(each.evidence)}
-            for each in test.violations
-        ],
+        "failure": failure and {"test": failure.name, "message": failure.message},
+        "test": _name_test(test) if test else "",
+        "violations": _list_violations(test) if test else [],
         "other_violations": report.other_violations,
-        "story": test.describe().document(),
+        "story": (test.describe() if test else FailureStory("", "", ())).document(),
         "checked": report.checks.counts,
         "unchecked": report.checks.gaps,
         "warnings": report.list_warnings(),
         "notes": report.checks.notes,
     }
+
+
+def _list_violations(test: Journal) -> list[dict[str, Any]]:
+    return [
+        {"check": each.check_name, "line": each.at_us, "evidence": test.name_nodes(each.evidence)}
+        for each in test.violations
+    ]

@@ -21,7 +21,7 @@ def format_story(
         return [f"{paint(label, label_part)}  {paint(first, part)}", *(f"{indent}  {paint(row, part)}" for row in rest)]
 
     rows = hang(heading, "label", story.headline, "headline")
-    time_width = 1 + max(len(line.time) for line in story.lines)
+    time_width = 1 + max((len(line.time) for line in story.lines), default=0)
     indent = " " * time_width
     for line in story.lines:
         rows += hang(line.time.rjust(time_width), "time", line.text, "wrong" if line.is_wrong else line.kind)

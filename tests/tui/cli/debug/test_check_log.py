@@ -10,23 +10,10 @@ import tracemalloc
 import pytest
 
 from cluster.external.logs import journal
+from tests.cluster.external.logs.lines import election, frame, state
 from tests.programs import needs
 from tui.cli import run
 from tui.cli.own.examples import copy_examples
-
-
-def state(node, role="follower", term=0, vote=-1, *, life=1, prefix="", **fields):
-    instance = {"faultline_instance": life} if life else {}
-    update = {"faultline_id": node, "role": role, "term": term, "voted_for": vote, **instance, **fields}
-    return f"{prefix}faultline-state {json.dumps(update)}"
-
-
-def election(**fields):
-    """Six lines, in which S0 wins term 1 with the vote of S1."""
-    start = [state(node, **fields) for node in range(3)]
-    steps = [(0, "candidate"), (1, "follower"), (0, "leader")]
-    return start + [state(node, role, 1, 0, **fields) for node, role in steps]
-
 
 DOUBLE_VOTE = [
     "=== RUN   TestElection",
@@ -205,6 +192,57 @@ def test_history_with_state_lines_stays_a_history(check):
     history = [f"INFO  jepsen.util - 0\t:{kind}\t:write\t4" for kind in ("invoke", "ok")]
     code, out = check([*DOUBLE_VOTE, *history])
     assert (code, "LINEARIZABLE" in out) == (0, True)
+    assert "its state lines were not checked" in out
+
+
+@pytest.mark.parametrize(
+    "history",
+    [
+        [f"INFO  jepsen.util - 0\t:{kind}\t:write\t4" for kind in ("invoke", "ok", "ok")],
+        ['{"process": 0, "type": "invoke", "f": "read"}'],
+        ["{:process 0, :type :invoke, :f :read}"],
+    ],
+)
+def test_state_lines_do_not_make_an_unreadable_history_pass(check, history):
+    assert check([*election(), *history])[0] == 2
+    code, out = check([*DOUBLE_VOTE, *history])
+    assert (code, "the client operations were not checked" in out) == (1, True)
+
+
+@pytest.mark.parametrize("wrap", [list, frame])
+def test_log_with_other_json_stays_a_log(check, wrap):
+    code, out = check(wrap(['{"type": "invoke", "method": "RequestVote"}', *election()]))
+    assert (code, "checked 6 state lines" in out) == (0, True)
+
+
+def test_failed_test_with_a_violation_also_describes_its_end(check):
+    _, out = check([*DOUBLE_VOTE[:-1], "    config.go:9: failed to reach agreement", "--- FAIL: TestElection (9.00s)"])
+    assert out.startswith("VIOLATION  one vote per term")
+    assert "failed: failed to reach agreement\nending     At its end, S0 led term 1" in out
+
+
+def test_failed_test_without_state_lines_is_named_first(check):
+    code, out = check(["=== RUN   TestA", *election(), "=== RUN   TestB", "--- FAIL: TestB (0.00s)"])
+    assert (code, out.startswith("FAILED  TestB failed")) == (3, True)
+
+
+def test_mistake_in_the_reports_comes_before_the_story(check):
+    code, out = check([*election(prefix="10:00:02 "), state(0, prefix="10:00:01 ")])
+    assert (code, out.startswith("CAUTION")) == (1, True)
+    assert "line 7 has an earlier time than line 6" in out.splitlines()[0]
+
+
+@pytest.mark.parametrize("word", ["leader", "l"])
+def test_debugger_reads_letters_as_roles(check, word):
+    lines = [line.replace("leader", "L").replace("follower", "F").replace("candidate", "C") for line in election()]
+    assert check(lines, "--do", "to 1", "--do", f"to role {word}", "--do", "show leader", command="debug")[0] == 0
+
+
+def test_debugger_opens_one_of_several_framed_clusters(check):
+    lines = frame(DOUBLE_VOTE, width=60)
+    lines[5:5] = frame([*election(2), state(7)], "other")
+    code, out = check(lines, "--do", "why violation", command="debug")
+    assert (code, "S1: clears its vote" in out) == (1, True)
 
 
 def test_debugger_shows_the_violation_and_the_users_lines(check):
@@ -265,3 +303,69 @@ def test_go_function_reports_only_changes_with_their_function(check, tmp_path):
     assert "S1 overwrites entry 2" in out
     assert '"role":"leader"' in lines[1]
     assert "(Change, main.go:12)" in out
+
+
+GO_TESTS = """
+package main
+import ("log"; "sync"; "testing")
+type node struct { id int }
+func (n *node) report(role string, term, vote int) {
+    entries := make([]int, 600)  // longer than a line of -json
+    for i := range entries { entries[i] = 1 }
+    faultlineState(n.id, role, term, vote, faultlineOptions{Instance: n, Log: entries})
+}
+func start(id int) *node { n := &node{id}; n.report("follower", 0, -1); return n }
+func elect(n, voter *node) {
+    n.report("candidate", 2, n.id); voter.report("follower", 2, n.id); n.report("leader", 2, n.id)
+}
+func TestGood(t *testing.T) { elect(start(0), start(1)) }
+func TestRestart(t *testing.T) {
+    a, b, c := start(0), start(1), start(2)
+    elect(a, b)
+    t.Run("again", func(t *testing.T) { elect(c, start(1)) })
+}
+func TestSubs(t *testing.T) {
+    t.Run("a", func(t *testing.T) { TestGood(t); t.Error("no agreement") })
+    t.Run("b", func(t *testing.T) { TestGood(t); t.Log("fine") })
+}
+func TestFatal(t *testing.T) { TestGood(t); log.Fatalf("apply error") }
+func TestParallel(t *testing.T) {
+    var started sync.WaitGroup
+    started.Add(2)
+    for _, name := range []string{"a", "b"} {
+        t.Run(name, func(t *testing.T) {
+            t.Parallel()
+            a, b := start(0), start(1)
+            started.Done()
+            started.Wait()
+            elect(a, b)
+        })
+    }
+}
+"""
+
+
+@needs("go")
+@pytest.mark.parametrize("options", ["-v", "-json", "-v -count 3"])
+def test_go_test_gives_the_same_results_in_each_mode(check, tmp_path, options):
+    copy_examples(tmp_path)
+    (tmp_path / "raft_test.go").write_text(GO_TESTS)
+
+    def run_test(name):
+        go = ["go", "test", *options.split(), "-parallel=2", "-run", name, "raft_test.go", "faultline_state.go"]
+        output = subprocess.run(go, cwd=tmp_path, check=False, capture_output=True, text=True).stdout
+        code, out = check(output.splitlines(), "--json")
+        report = json.loads(out)
+        assert report["state_lines"] + sum(report["ignored_lines"].values()) == output.count("faultline-state")
+        return code, report
+
+    for name, expected in {
+        "Good": (0, "TestGood", None),
+        "Restart": (1, "TestRestart", None),
+        "Subs": (3, "TestSubs/a", {"test": "TestSubs/a", "message": "no agreement"}),
+        "Fatal": (3, "TestFatal", {"test": "TestFatal", "message": "apply error"}),
+    }.items():
+        code, report = run_test(name)
+        assert (code, report["test"], report["failure"]) == expected
+    code, report = run_test("Parallel")
+    assert (code, "-parallel 1" in report["doubt"]) == (3, True)
