@@ -75,9 +75,6 @@ class _GroupTracker(ServerStateTracker):
         process.is_role_carried = False
         self._publish(process)
 
-    def explain_lag(self, name: str) -> str:
-        return super().explain_lag(name) if self._prompt else f"no {INSTANCE_FIELD} field"
-
 
 class Group:
     """The nodes of one test, as n1, n2 and so on. `names` has their names for display, and `epochs` their starts."""
@@ -89,7 +86,7 @@ class Group:
         self._instances: dict[NodeId, str] = {}
         self.tracker = _GroupTracker(self._check)
         self.raft = RaftChecks()
-        self._is_whole_cluster = is_whole_cluster
+        self._is_whole_cluster = is_whole_cluster and not cluster.may_be_partial
         self._nodes: dict[str, NodeId] = {}  # by ID
         self.advice = ReportAdvice(())
         self._reading = Reading()
@@ -124,6 +121,11 @@ class Group:
         self._reading.steps.append(step)
         self._reading.violations += self.raft.check(step)
 
+    def explain_lag(self, name: str) -> str:
+        if not self.cluster.has_instances:
+            return f"no {INSTANCE_FIELD} field"
+        return self.tracker.explain_lag(name) if self._is_whole_cluster else "the cluster may have other nodes"
+
     def skip(self, line: NodeLine) -> None:
         """Stop comparing other nodes with the one whose `line` is ignored."""
         if line.test in ("", self.cluster.label) and self.cluster.find_member(line):
@@ -148,7 +150,7 @@ class Tally:
         flaws = dict.fromkeys(tracker.invalid, "a report was invalid")
         if shift := group.advice.find_shift():
             flaws["commit"] = "the indexes look shifted"
-        self.add_checks(*group.raft.summarize(flaws, tracker.explain_lag))
+        self.add_checks(*group.raft.summarize(flaws, group.explain_lag))
         fields = {name: each for node in group.names for name, each in tracker.read_reported(node).fields.items()}
         notes = filter(
             None, (shift and shift.describe(), *group.advice.list_notes(fields), *tracker.list_notes(), group.raft.note)

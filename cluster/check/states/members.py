@@ -83,6 +83,7 @@ class Cluster:
         was_left: Whether another cluster has reported since the last node joined.
         is_interleaved: Whether its nodes went on reporting after that.
         is_guessed: Whether any of several parallel tests may have started each node.
+        may_be_partial: Whether some of its nodes may have been left in another cluster, so that quorums are unknown.
         is_mixed: Whether it is known to hold the nodes of several clusters, so that its checks mean nothing.
         is_closed: Whether it gets no more lines.
     """
@@ -98,6 +99,7 @@ class Cluster:
     was_left: bool = False
     is_interleaved: bool = False
     is_guessed: bool = False
+    may_be_partial: bool = False
     is_mixed: bool = False
     is_closed: bool = False
 

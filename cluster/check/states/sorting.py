@@ -47,6 +47,7 @@ class ClusterSorter:
         self.doubt: Doubt | None = None
         self._runner = runner
         self._process_count = 0
+        self._doubted_root: int | None = None  # the number of the last top-level test with a doubt
         self._open: list[Cluster] = []
         self._instances: dict[tuple[Cluster | None, str, str], Member] = {}
         self._reuses_names = False  # whether the names of instances repeat in each test
@@ -74,15 +75,19 @@ class ClusterSorter:
         elif self._is_parallel(line) and line.own_id in cluster.members and self._is_second_start(cluster, line):
             return self.mark_mixed()
         if line.own_id not in cluster.members and len(cluster.members) >= _NODES_MAX:
-            self.doubt = _TOO_MANY_NODES
+            self._raise_doubt(_TOO_MANY_NODES)
             return Ignored.UNKNOWN_CLUSTER
         self._record(cluster, line)
         return cluster
 
     def mark_mixed(self) -> Ignored:
         self.current.is_mixed = True
-        self.doubt = _PARALLEL
+        self._raise_doubt(_PARALLEL)
         return Ignored.UNKNOWN_CLUSTER
+
+    def _raise_doubt(self, doubt: Doubt) -> None:
+        self.doubt = doubt
+        self._doubted_root = self._runner.root_count
 
     @property
     def _is_mixing(self) -> bool:
@@ -181,8 +186,8 @@ class ClusterSorter:
             return False
         origin = self._find_origin(cluster, line, upcoming)
         if origin is Origin.UNCLEAR:
-            self.doubt = _PARALLEL if self._is_parallel(line) else _UNCLEAR_START
-        return origin is not Origin.SAME_CLUSTER  # splitting a cluster is the choice that invents no violation
+            self._raise_doubt(_PARALLEL if self._is_parallel(line) else _UNCLEAR_START)
+        return origin is not Origin.SAME_CLUSTER  # a part of a cluster can still be checked, but a mixture cannot
 
     def _follows_whole_test(self, cluster: Cluster, line: NodeLine) -> bool:
         """Return whether another top-level test has started. Without instances, that is all there is to go by."""
@@ -197,7 +202,8 @@ class ClusterSorter:
         # Outside parallel tests, a label that returns after another one can be the next run of that test.
         if line.test and is_running and (owner.root.is_parallel or owner.is_parallel or not cluster.was_left):
             return Origin.SAME_CLUSTER
-        if line.test and is_same_test and line.own_id not in cluster.members and not _has_held_election(cluster):
+        is_still_starting = line.own_id not in cluster.members and not _has_held_election(cluster)
+        if is_still_starting and is_same_test and (line.test or is_running):
             return Origin.SAME_CLUSTER
         if is_same_test and has_saved_state(cluster, line):
             return Origin.SAME_CLUSTER
@@ -218,6 +224,7 @@ class ClusterSorter:
         cluster = Cluster(owner, at_us if owner.has_nodes else owner.start_us, label)
         cluster.root_count = self._runner.root_count
         cluster.is_guessed = known_owner is None
+        cluster.may_be_partial = self._doubted_root == cluster.root_count
         owner.has_nodes = True
         self._open.append(cluster)
         self._late_voters.clear()

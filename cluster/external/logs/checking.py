@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.check.invariants.election_safety import ElectionSafety
 from cluster.check.states.advice import Doubt
 from cluster.check.states.groups import Group, Reading, Tally
@@ -36,7 +37,7 @@ class LogReport:
             None if no test could be checked.
         first_failure: The first failed test, which may have no state lines.
         warnings, warning_counts: The first text of each code, and the number of its lines.
-        other_violations: The first violation of each of the next tests after `shown`.
+        other_violations: The place and the story of each of the next violated tests after `shown`.
         first_loss, loss_count: The restarts that lost state.
     """
 
@@ -50,7 +51,7 @@ class LogReport:
     checks: Tally = field(default_factory=Tally)
     warnings: dict[str, str] = field(default_factory=dict)
     warning_counts: Counter[str] = field(default_factory=Counter)
-    other_violations: list[str] = field(default_factory=list)
+    other_violations: list[tuple[str, FailureStory]] = field(default_factory=list)
     first_loss: str = ""
     loss_count: int = 0
     _cluster_doubt: Doubt | None = None
@@ -95,7 +96,7 @@ class LogReport:
         if self.shown is None or _rank(test) > _rank(self.shown) or not _rank(self.shown):
             self.shown = test
         elif test.story and len(self.other_violations) < _OTHER_VIOLATIONS_MAX:
-            self.other_violations.append(f"{test.test or 'a test'}, from line {test.first_line}: {test.story.headline}")
+            self.other_violations.append((f"{test.test or 'a test'}, from line {test.first_line}", test.story))
         if test.lacks_start and not self.test_count:
             self.warnings["start"] = "the log begins in the middle of a test, so earlier votes and entries are unknown"
         self.test_count += 1
@@ -121,10 +122,9 @@ class LogReport:
     def decide(self, *, is_strict: bool) -> tuple[Verdict, str]:
         """Return the verdict and its reason."""
         if self.violated_count:
-            return (
-                Verdict.VIOLATION,
-                f"in {self.violated_count} of {self.test_count} tests" if self.test_count > 1 else "",
-            )
+            share = f"in {self.violated_count} of {self.test_count} tests" if self.test_count > 1 else ""
+            caution = "the state lines may be wrong" if self.mistake else ""
+            return Verdict.VIOLATION, ", but ".join(filter(None, (share, caution)))
         if is_strict and self.list_warnings():
             return Verdict.VIOLATION, "--strict makes warnings failures"
         if self.doubt:

@@ -39,6 +39,8 @@ _SHOWN_MAX: Final = 3  # of elections, and of restarts, so that a story fits on 
 _LAST_PERIOD_US: Final[Micros] = 10 * SECOND  # 6.5840's tester waits this long for an agreement
 _MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}" (in Go, Instance).'
 _MARK_TESTS: Final = f'If a new test began there, use `go test -v`, or report "{TEST_FIELD}".'
+# A log does not show the responses, and some programs store the candidate before they compare the logs.
+_REJECTED_VOTE: Final = "If the node rejected that request, it should not have stored the vote."
 
 
 class Loss(NamedTuple):
@@ -184,6 +186,8 @@ class Journal:
         is_reset = violation.check_name in (MonotonicTerm.name, MonotonicCommit.name)
         advice = ((_MARK_RESTARTS, self.group.cluster.has_instances), (_MARK_TESTS, self.test))
         remark = " ".join(text for text, is_marked in advice if is_reset and not is_marked)
+        if violation.check_name == ElectionRestriction.name and first == last:  # the proof has no election
+            remark = _REJECTED_VOTE
         return self._display(replace(proof, lines=(*lines, *proof.lines), remark=remark))
 
     def _lacks_committed_entry(self, state: RaftState) -> bool:
@@ -210,6 +214,7 @@ class Journal:
         text = format_election(leader.term)
         if self._lacks_committed_entry(leader):
             text += f", without committed entry {self._highest_commit}"
+            self.story = replace(self.story, remark="")  # the vote has counted
         addition = self._display(FailureStory("", "", (_describe(leader, text, "role"),)), has_places=False)
         self.story = replace(self.story, lines=(*self.story.lines, *addition.lines))
 

@@ -72,7 +72,7 @@ def check_and_print_log(
 def _format_caveat(report: LogReport, style: ReportStyle) -> list[str]:
     """Say first why the rest of the report cannot be trusted."""
     if mistake := report.mistake:
-        problem = f"The state lines may be wrong, and not your Raft: {mistake.evidence}"
+        problem = f"The state lines themselves may be wrong: {mistake.evidence}"
         return style.format_story(_build_headline(problem, mistake.remedy), "CAUTION")
     if report.doubt and not report.violated_count:
         return style.format_story(_build_headline(*report.doubt), "UNKNOWN")
@@ -111,10 +111,12 @@ def _list_rows(report: LogReport, source: Input, story: FailureStory | None) -> 
         rows.append(("last test", test.describe_end().headline))
     if (failure := report.first_failure) and not (test and test.failure):
         rows.append(("test", _describe_result(failure.name or "a test", failure.start_us, failure)))
-    rows += [("also in", each) for each in report.other_violations]
-    if report.checks.counts and not report.violated_count:
+    if not report.mistake:  # its other effects would push it off the screen
+        rows += [("also in", f"{place}: {display_check(each.check)}") for place, each in report.other_violations]
+    is_coverage_known = not report.violated_count and not report.doubt
+    if report.checks.counts and is_coverage_known:
         rows.append(("checked", ", ".join(map(display_check, report.checks.counts))))
-    if report.checks.gaps and not report.violated_count:
+    if report.checks.gaps and is_coverage_known:
         rows.append(("unchecked", describe_unchecked(report.checks.gaps)))
     shows_loss = test and test.losses and (test.story or not report.failed_count)
     warnings = report.list_line_warnings() if shows_loss else report.list_warnings()
@@ -170,7 +172,7 @@ def _build_document(report: LogReport, verdict: Verdict) -> dict[str, Any]:
         "failure": failure and {"test": failure.name, "message": failure.message},
         "test": _name_test(test) if test else "",
         "violations": _list_violations(test) if test else [],
-        "other_violations": report.other_violations,
+        "other_violations": [f"{place}: {story.headline}" for place, story in report.other_violations],
         "story": (test.describe() if test else FailureStory("", "", ())).document(),
         "checked": report.checks.counts,
         "unchecked": report.checks.gaps,
