@@ -64,6 +64,8 @@ POLLS = {
     "tests/cluster/external/sim/planted_node.py": "a node program, which sleeps in virtual time",
     "tests/cluster/backends/test_probe.py": "the sleep is the injected delay of a login",
     "tests/e2e/fencing_server.py": "a server program, whose sleep is its slow recovery",
+    "tests/released/03a7d3d73/slate.py": "a server program, which sleeps in virtual time",
+    "tests/released/03a7d3d73/till.py": "an application, whose sleeps pace its requests",
     "tests/e2e/test_stalled_lab.py": "the sleep is the injected stall",
     "tests/scenarios/run/test_stalled_run.py": "the sleep is the injected stall",
 }

@@ -11,13 +11,15 @@ from pathlib import Path
 import pytest
 
 from cluster.server_file.loading import load_server_file
+from cluster.telemetry.traffic import StderrLogged
 from tests.cluster.node.lab import free_ports
 from tests.e2e.cli_process import faultline
 from tests.e2e.operated_run import run_own, until_successes
 from tests.e2e.test_real_server_files import copy_without_failover
 from tests.namespaces import needs_namespaces
 from tests.programs import needs
-from tests.released.samples import EIGHTH, FIFTH, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
+from tests.released.json_keys import assert_keeps_types
+from tests.released.samples import EIGHTH, FIFTH, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
 from tests.released.test_newer import later_log
 
 pytestmark = [pytest.mark.processes]
@@ -129,14 +131,23 @@ def test_released_pack_with_causes_is_valid(runtime):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("release", "slug"), [(THIRD, "incident-pack"), (FIFTH, "timing-pack")])
-def test_released_pack_is_valid_and_its_runs_are_verified(release, slug, runtime):
-    for archive in release.glob("*-pack.tar.gz"):
+@pytest.mark.parametrize(
+    ("release", "slug", "broken", "fixed"),
+    [
+        (THIRD, "incident-pack", "run-broken", "run-fixed"),
+        (FIFTH, "timing-pack", "run-broken", "run-fixed"),
+        (NINTH, "picture-pack", "runs/*-broken", "runs/*-canonical"),
+    ],
+    ids=[THIRD.name, FIFTH.name, NINTH.name],
+)
+def test_released_pack_is_valid_and_its_runs_are_verified(release, slug, broken, fixed, runtime):
+    for archive in release.glob("*.tar.gz"):
         unpacked(archive.name, runtime, release)
     pack = str(runtime / slug)
     assert faultline(runtime, "validate", pack).returncode == 0
-    for name, expected in (("run-broken", (1, "FAIL", 8)), ("run-fixed", (0, "PASS", 0))):
-        done = faultline(runtime, "verify", str(runtime / name), "--incident", pack, "--json")
+    for pattern, expected in ((broken, (1, "FAIL", 8)), (fixed, (0, "PASS", 0))):
+        (run_dir,) = runtime.glob(pattern)
+        done = faultline(runtime, "verify", str(run_dir), "--incident", pack, "--json")
         report = json.loads(done.stdout)
         assert (done.returncode, report["verdict"], report["violations"]["count"]) == expected
 
@@ -347,6 +358,100 @@ def test_released_application_drill_keeps_its_cause_and_score(cause, runtime):
     assert (drill["log"]["plan"]["cause"], drill["score"]["total"]) == ("short_timeout", 91)
     servers = drill["log"]["servers"]
     assert (servers["losses"], servers["inspection"]["damage"], len(servers["inspection"]["checks"])) == ([], [], 1)
+
+
+@pytest.fixture
+def in_ninth_release(runtime, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(NINTH, runtime / "samples"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+
+
+def list_sold_tickets(events):
+    tickets = set()
+    for event in events:
+        if isinstance(event, StderrLogged):
+            for line in event.lines:
+                tickets.update(re.findall(r"sold (T\d+)", line.text))
+    return tickets
+
+
+async def wait_for_sales(lab):
+    """Wait for five more tickets. The buyer repeats each request until it succeeds, so earlier retries are over."""
+    start = len(lab.heard)
+    await lab.until(lambda _: len(list_sold_tickets(lab.heard[start:])) >= 5)
+    await lab.until(lambda view: view.nodes["n4"].process == "down")  # the check `opened` needs the opener's write
+
+
+async def wait_for_sales_after_the_crash(lab):
+    await lab.until(lambda view: view.nodes["n2"].epoch > 1)
+    await wait_for_sales(lab)
+
+
+@pytest.mark.exhaustive
+@needs("redis-server")
+@pytest.mark.usefixtures("in_ninth_release")
+def test_released_application_passes_when_fixed(runtime):
+    done = run_own(runtime, wait_for_sales, "till.toml", "--param", "mode=set", "--headless", "--json")
+    assert done.returncode == 0, done.stdout + done.stderr
+    report = json.loads(done.stdout)
+    assert report["verdict"] == "pass"
+    assert [report["checks"][name]["state"] for name in ("sold-once", "opened")] == ["ok", "ok"]
+
+
+@pytest.mark.exhaustive
+@needs("redis-server")
+@pytest.mark.usefixtures("in_ninth_release")
+def test_released_aimed_script_fails_the_application_and_keeps_its_report(runtime):
+    options = ("--headless", "--script", "aimed-script.txt", "--seed", "7", "--json")
+    done = run_own(runtime, wait_for_sales_after_the_crash, "till.toml", *options)
+    assert done.returncode == 1, done.stdout + done.stderr
+    report = json.loads(done.stdout)
+    assert sorted(fault["what"].split()[0] for fault in report["faults"]) == ["crash", "lose-response", "pause"]
+    # On a busy machine, several faults can strike the requests for one ticket.
+    assert re.match(r"ticket T\d+ was sold [2-9] times", report["checks"]["sold-once"]["evidence"])
+    assert isinstance(report["stall"], dict | None)  # an object if the host stalled
+    # The sample lists a finished driver as an unexpected exit, which is wrong.
+    assert_keeps_types(NINTH / "report-own.json", report, ignored=("stall", "unexpected_exits.*"))
+
+
+@pytest.mark.slow  # a run of a few seconds needs an idle machine
+@needs("redis-server")
+@pytest.mark.usefixtures("in_ninth_release")
+@pytest.mark.parametrize(
+    ("options", "exit_code", "expected"),
+    [("--param mode=set --for 4s", 0, "PASS"), ("--script aimed-script.txt --for 5s --seed 7", 1, "was sold 2 times")],
+    ids=["fixed", "aimed"],
+)
+def test_released_application_keeps_its_verdict_in_a_short_run(options, exit_code, expected, runtime):
+    done = faultline(runtime, "own", "till.toml", "--headless", *options.split())
+    assert done.returncode == exit_code, done.stdout + done.stderr
+    assert expected in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+@pytest.mark.usefixtures("in_ninth_release")
+@pytest.mark.parametrize(("file", "name"), [("kiosk.causes.toml", "no_replica"), ("team.causes.toml", "no_writes")])
+def test_released_causes_file_with_a_runbook_is_valid(file, name, runtime):
+    done = faultline(runtime, "validate", file, "--json", within_s=800)
+    assert done.returncode == 0, done.stdout + done.stderr
+    (cause,) = json.loads(done.stdout)["causes"]
+    assert cause["name"] == name
+    assert re.search("HighErrorRate .* repair works", cause["result"])
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@needs("redis-server", "redis-cli")
+@pytest.mark.usefixtures("in_ninth_release")
+def test_released_drill_script_with_a_needless_change_keeps_its_score(runtime):
+    options = ("--seed", "7", "--level", "3", "--script", "drill-script.txt")
+    done = faultline(runtime, "drill", "--servers", "kiosk.causes.toml", *options, within_s=800)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "kiosk-drill: 83 of 100" in done.stdout
+    assert re.search("−8 +needless change: app still has retries 2", done.stdout)
+    assert "no loss" in done.stdout
 
 
 @pytest.mark.slow

@@ -127,6 +127,25 @@ def assert_keeps_keys(name, document):
     assert not missing, f"the JSON of {name} lacks {sorted(missing)}"
 
 
+def assert_keeps_types(sample, document, ignored=()):
+    """Assert that a document has every key of a released report, with a value of the same type."""
+    released = json.loads(sample.read_text())
+    patterns = (*ALWAYS_IGNORED, *ignored)
+    missing = []
+    for path, type_name in _list_types(released) - _list_types(document):
+        if not any(fnmatchcase(path, pattern) for pattern in patterns):
+            missing.append(f"{path} ({type_name})")
+    assert not missing, f"compared with {sample.name}, the JSON lacks {sorted(missing)}"
+
+
+def _list_types(document):
+    types = set()
+    for path, content in list_objects(document):
+        for key, value in content.items():
+            types.add((path + key, type(value).__name__))
+    return types
+
+
 def record_keys(name, document):
     """Add a document's keys to the file, which has one line for each object."""
     run = RUNS[name]

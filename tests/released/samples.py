@@ -12,7 +12,8 @@ FIFTH = Path(__file__).with_name("80468238")
 SIXTH = Path(__file__).with_name("34598416")
 SEVENTH = Path(__file__).with_name("0b0cc732")
 EIGHTH = Path(__file__).with_name("529c98ffb")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH)
+NINTH = Path(__file__).with_name("03a7d3d73")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH)
 
 
 def copied(sample, folder):

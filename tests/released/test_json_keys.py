@@ -5,7 +5,7 @@ import pytest
 
 from tests.namespaces import needs_namespaces
 from tests.programs import needs
-from tests.released.json_keys import RUNS, assert_keeps_keys, produce_document
+from tests.released.json_keys import RUNS, assert_keeps_keys, assert_keeps_types, produce_document
 from tui.cli import faultline
 
 
@@ -52,3 +52,11 @@ def test_every_command_with_json_has_a_run():
 def test_removed_nested_key_is_found(name, document, missing):
     with pytest.raises(AssertionError, match=f"'{missing}'"):
         assert_keeps_keys(name, document)
+
+
+@pytest.mark.parametrize("faults", [[], [{}], [{"id": "1"}], [{"id": None}]])
+def test_removed_or_retyped_value_is_found(faults, tmp_path):
+    sample = tmp_path / "report.json"
+    sample.write_text('{"faults": [{"id": 1}]}')
+    with pytest.raises(AssertionError, match=r"faults\.id \(int\)"):
+        assert_keeps_types(sample, {"faults": faults})

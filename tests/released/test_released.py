@@ -1,6 +1,8 @@
 """Files written by released versions open in this one and give the results that they gave then."""
 
+import base64
 import csv
+import gzip
 import hashlib
 import json
 import os
@@ -23,8 +25,8 @@ from scenarios.drill.servers.definition import build_spec, load_server_drill, pl
 from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.verdict.verdicts import last_runs
 from tests.programs import needs, require
-from tests.released.json_keys import assert_keeps_keys
-from tests.released.samples import EIGHTH, FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
+from tests.released.json_keys import assert_keeps_keys, assert_keeps_types
+from tests.released.samples import EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD, copied, unpacked
 from tui.cli import run
 from tui.cli.lab.replay import open_playback
 from tui.cli.user_paths import drills_home
@@ -36,6 +38,9 @@ from tui.state import UiState
 EARLY_DRILL = Path(__file__).with_name("f4d9b20") / "drill-1.json"
 INVARIANT_OPTIONS = ("--watch", "served=served", "--invariant", "rules.py")
 LEDGER_REPROS = ("repro-11-crash-point.json", "repro-11-explore.json", "repro-11-every.json")
+TILL_SEED = ("sim", "till.toml", "--for", "5s", "--seeds", "0..0")
+WHY_AND_END = ("--do", "why violation", "--do", "to end")
+SALE_REQUEST = 'POST /sales {"ticket": "T7", "password": ***}'
 
 
 def sample_id(value):
@@ -148,10 +153,11 @@ def test_every_kind_of_recording_is_exported_whole(sample, events, tuning_change
         (SIXTH / "recording-1-state.flt", 255, {"StateReported": 8, "StateViolated": 1}),
         (SIXTH / "recording-1-servers.flt", 537, {"OpinionsReported": 160}),
         (SEVENTH / "recording-1-servers.flt", 252, {"StateReported": 36, "StderrLogged": 4}),
+        (NINTH / "recording-1-application.flt", 228, {"RequestsLogged": 40, "InterceptionChanged": 6}),
     ],
     ids=sample_id,
 )
-def test_states_and_opinions_are_exported(sample, total, counts, tmp_path, capsys):
+def test_states_opinions_and_requests_are_exported(sample, total, counts, tmp_path, capsys):
     assert run(["export", copied(sample, tmp_path)]) == 0
     exported = [json.loads(line)["event"] for line in capsys.readouterr().out.splitlines()]
     assert (len(exported), {event: exported.count(event) for event in counts}) == (total, counts)
@@ -171,6 +177,7 @@ def test_input_of_user_node_is_exported(tmp_path, capsys):
         (FIFTH / "recording-1-servers.flt", 7, 4, "refuse db"),
         (SIXTH / "recording-1-servers.flt", 11, 3, "disk hangs on db"),
         (SEVENTH / "recording-1-servers.flt", 6, 4, "action leave store2"),
+        (NINTH / "recording-1-application.flt", 6, 2, "lose-response buyer"),
     ],
     ids=sample_id,
 )
@@ -379,33 +386,49 @@ def test_repro_of_the_ledger_loses_its_write(file, run_json):
 
 @pytest.mark.exhaustive  # not slow, because a skipped test fails its shard
 @needs("native")
-@pytest.mark.usefixtures("in_eighth_release")
-@pytest.mark.parametrize("file", LEDGER_REPROS)
-def test_repro_of_the_ledger_replays_exactly_with_its_own_python(file, monkeypatch, run_json):
-    stored = json.loads(Path(file).read_text())["dependencies"]["system"]
-    for path in (Path("/usr/bin/python3"), Path("/usr/lib/x86_64-linux-gnu/libc.so.6")):
+@pytest.mark.parametrize(
+    ("sample", "program"),
+    [
+        *((EIGHTH / name, "ledger.toml") for name in LEDGER_REPROS),
+        (NINTH / "repro-12-aimed.json", "till.toml"),
+        (NINTH / "repro-12-known.json", "till.toml"),
+        (NINTH / "repro-12-trigger.json", "slate.toml"),
+        (NINTH / "repro-12-torn.json", "slate.toml --param mode=page"),
+    ],
+    ids=sample_id,
+)
+def test_repro_of_servers_replays_exactly_with_its_own_programs(sample, program, tmp_path, monkeypatch, run_json):
+    monkeypatch.chdir(shutil.copytree(sample.parent, tmp_path / "samples"))
+    dependencies = json.loads(sample.read_text())["dependencies"]
+    stored = dependencies["system"] | dependencies["programs"]
+    paths = [Path("/usr/bin/python3"), Path("/usr/lib/x86_64-linux-gnu/libc.so.6")]
+    if "redis-server" in stored:
+        paths.append(Path("/usr/bin/redis-server"))
+    for path in paths:
         if not path.exists() or hashlib.blake2b(path.read_bytes(), digest_size=16).hexdigest() not in stored[path.name]:
             pytest.skip(f"the repro was written with another {path.name}")
     monkeypatch.setenv("PATH", "/usr/bin", prepend=os.pathsep)
-    replay = run_json("sim", "--repro", file, "ledger.toml", exit_code=1)["replay"]
+    replay = run_json("sim", "--repro", sample.name, *program.split(), exit_code=1)["replay"]
     assert replay["same"], replay["difference"]
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
-    ("name", "crash", "steps"),
+    ("sample", "fault", "steps"),
     [
-        ("repro-11-crash-point.json", "killed between truncating `values` and writing it", [68, 277]),
-        ("repro-11-explore.json", "power between writing `values` and syncing it", [69, 278]),
+        (EIGHTH / "repro-11-crash-point.json", "killed between truncating `values` and writing it", [68, 277]),
+        (EIGHTH / "repro-11-explore.json", "power between writing `values` and syncing it", [69, 278]),
+        (NINTH / "repro-12-trigger.json", "slate is paused for 382 ms, 1 ms after 'sweeping'", [167, 328]),
+        (NINTH / "repro-12-torn.json", "slate loses the unsynced 'write pages (torn)'", [157, 270]),
     ],
-    ids=["crash", "power"],
+    ids=["crash", "power", "trigger", "torn"],
 )
-def test_repro_keeps_its_crash_point(name, crash, steps, tmp_path, run_json):
-    report = run_json("debug", copied(EIGHTH / name, tmp_path), "--do", "why violation", "--do", "to end", exit_code=1)
+def test_repro_keeps_its_crash_point_or_trigger(sample, fault, steps, tmp_path, run_json):
+    report = run_json("debug", copied(sample, tmp_path), *WHY_AND_END, exit_code=1)
     violation = report["violations"][0]
     assert (violation["monitor"], violation["at_step"]) == ("linearizable", steps[0])
     assert "key 0 " in violation["evidence"]
-    assert crash in report["answers"][0]["text"]
+    assert fault in report["answers"][0]["text"]
     assert [answer["step"] for answer in report["answers"]] == steps
 
 
@@ -454,6 +477,138 @@ def test_ledger_that_renames_its_file_passes(run_json):
     assert run_json("sim", "ledger.toml", *options)["verdict"] == "good"
 
 
+@pytest.fixture
+def in_ninth_release(tmp_path, monkeypatch):
+    monkeypatch.chdir(shutil.copytree(NINTH, tmp_path / "samples"))
+
+
+def list_claims(answer, claim_type):
+    return [reason["claim"] for reason in answer["reasons"] if reason["claim"]["type"] == claim_type]
+
+
+@pytest.mark.exhaustive
+@needs("native")
+@pytest.mark.usefixtures("in_ninth_release")
+@pytest.mark.parametrize(
+    ("file", "options", "count"),
+    [("repro-12-trigger.json", (), "5 of 6 "), ("repro-12-torn.json", ("--param", "mode=page"), "6 of 6 ")],
+    ids=["trigger", "torn"],
+)
+def test_repro_of_the_slate_loses_its_writes(file, options, count, run_json):
+    report = run_json("sim", "--repro", file, "slate.toml", *options, exit_code=1)
+    assert report["replay"]["reproduced"]
+    (lost,) = [violation for violation in report["violations"] if violation["monitor"] == "acked"]
+    assert count in lost["evidence"]
+
+
+@pytest.mark.exhaustive
+@needs("native", "redis-server")
+@pytest.mark.usefixtures("in_ninth_release")
+@pytest.mark.parametrize(
+    ("file", "evidence"),
+    [
+        ("repro-12-aimed.json", "ticket T7 was sold 2 times (and 1 more line)"),
+        ("repro-12-known.json", "ticket T7 was sold 2 times"),
+    ],
+    ids=["aimed", "known"],
+)
+def test_repro_of_an_application_sells_its_ticket_twice(file, evidence, run_json):
+    report = run_json("sim", "--repro", file, "till.toml", exit_code=1)
+    assert report["replay"]["reproduced"]
+    (violation,) = report["violations"]
+    assert (violation["monitor"], violation["evidence"]) == ("sold-once", evidence)
+    if file == "repro-12-known.json":
+        assert_keeps_keys("sim-application-repro", report)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("in_ninth_release")
+def test_repro_of_an_application_keeps_its_requests_and_aimed_faults(run_json):
+    why, end = run_json("debug", "repro-12-aimed.json", *WHY_AND_END, exit_code=1)["answers"]
+    assert why["text"].count(SALE_REQUEST) == 2
+    between_requests = why["text"].split(SALE_REQUEST)[1]
+    assert "the response to buyer is lost" in between_requests
+    assert [claim["step"] for claim in list_claims(why, "fault_started")] == [43, 80, 124]
+    assert end["step"] == 293
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("in_ninth_release")
+def test_shrunk_repro_of_an_application_keeps_its_cause(run_json):
+    why, end = run_json("debug", "repro-12-known.json", *WHY_AND_END, exit_code=1)["answers"]
+    (cause,) = list_claims(why, "cause_found")
+    assert (cause["number"], cause["step"], end["step"]) == (1, 73, 239)
+    assert 'lose-response till after "HINCRBY sales"' in why["text"]
+
+
+@pytest.mark.exhaustive
+@needs("native", "redis-server")
+@pytest.mark.usefixtures("in_ninth_release")
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        (("--known", "repro-12-known.json"), "repro-12-known.json: in 1 seed; needs only lost responses"),
+        (("--param", "mode=set"), "checks +sold-once, opened"),
+    ],
+    ids=["known", "fixed"],
+)
+def test_application_passes_once_its_bug_is_known_or_fixed(options, expected, capsys):
+    assert run([*TILL_SEED, "--faults", "partition", *options]) == 0
+    output = capsys.readouterr().out
+    assert re.search("verdict +PASS", output)
+    assert re.search(expected, output)
+
+
+@pytest.mark.exhaustive
+@needs("native", "redis-server")
+@pytest.mark.usefixtures("in_ninth_release")
+def test_aimed_script_fails_the_application_and_keeps_its_report(run_json):
+    report = run_json(*TILL_SEED, "--script", "aimed-script.txt", exit_code=1)
+    assert report["faults"] == {"pause": 1, "lose-response": 1, "crash": 1}
+    assert [violation["monitor"] for violation in report["violations"]] == ["sold-once"]
+    assert_keeps_types(NINTH / "report-sim.json", report)
+
+
+@pytest.mark.exhaustive
+@needs("native", "redis-server")
+@pytest.mark.usefixtures("in_ninth_release")
+def test_aimed_script_is_vacuous_without_its_requests(run_json):
+    report = run_json(*TILL_SEED, "--script", "aimed-script.txt", "--param", "mode=set", exit_code=3)
+    assert report["verdict"] == "vacuous"
+    assert [line["outcome"] for line in report["script"]] == ["cancelled", "done", "cancelled"]
+
+
+@pytest.mark.exhaustive
+def test_recording_of_an_application_keeps_its_violation_and_has_no_history(tmp_path, run_json):
+    file = copied(NINTH / "recording-1-application.flt", tmp_path)
+    report = run_json("debug", file, *WHY_AND_END, exit_code=1)
+    (violation,) = report["violations"]
+    assert violation["evidence"] == "ticket T3 was sold 2 times (and 1 more line)"
+    assert [answer["step"] for answer in report["answers"]] == [44, 49]
+    assert run_json("check", file, exit_code=3)["ops"] == 0
+
+
+@pytest.mark.exhaustive
+def test_state_log_keeps_its_violation_and_lost_entry(tmp_path, run_json):
+    file = copied(NINTH / "raft-test.log", tmp_path)
+    report = run_json("check", file, exit_code=1)
+    assert (report["kind"], report["state_lines"]) == ("log", 22)
+    assert (report["tests"]["violated"], report["tests"]["total"]) == (1, 3)
+    (violation,) = report["violations"]
+    assert (violation["check"], violation["line"], report["test"]) == ("leader completeness", 24, "TestRestart")
+    (warning,) = report["warnings"]
+    assert "without entry 1" in warning
+
+    why, end = run_json("debug", file, *WHY_AND_END, exit_code=1)["answers"]
+    assert re.search("line 21 +S0 restarts without entry 1", why["text"])
+    assert (why["step"], end["step"]) == (21, 22)
+
+
+def test_mvcc_history_is_valid(tmp_path, run_json):
+    report = run_json("check", copied(NINTH / "history-mvcc.jsonl", tmp_path))
+    assert (report["verdict"], report["ops"], report["workload"]) == ("valid", 51, "mvcc")
+
+
 def test_recording_of_servers_keeps_its_logs_and_state(tmp_path, run_json):
     file = copied(SEVENTH / "recording-1-servers.flt", tmp_path)
     first, last, shown = run_json("debug", file, "--do", "to 1", "--do", "to end", "--do", "show all keys")["answers"]
@@ -487,6 +642,22 @@ def test_rehearsal_with_settings_is_exported():
     unpacked("rehearsal.tar.gz", Path.cwd(), SIXTH)
     assert run(["demo", "--talk", "talk-live.toml", "--runs", "runs", "--recorded", "--export", "talk.html"]) == 0
     assert "n1 and n2 elect n1 in term 2" in Path("talk.html").read_text()
+
+
+@pytest.mark.exhaustive
+def test_rehearsal_of_an_incident_is_exported_with_its_picture(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    unpacked("picture-pack.tar.gz", tmp_path, NINTH)
+    unpacked("rehearsal.tar.gz", tmp_path, NINTH)
+    demo = ("demo", "./picture-pack", "--runs", "runs")
+    assert run([*demo, "--list"]) == 0
+    assert re.search("picture-pack +recorded", capsys.readouterr().out)
+    assert run([*demo, "--export", "demo.html"]) == 0
+    assert "exported 1 incident" in capsys.readouterr().out
+    encoded = re.findall('data-wide="(.*?)"', Path("demo.html").read_text())
+    frames = b"".join(gzip.decompress(base64.b64decode(each)) for each in encoded)
+    assert b"receives the request" in frames
+    assert b"creates a duplicate" in frames
 
 
 @pytest.mark.parametrize(
@@ -577,6 +748,7 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
         (SIXTH / "drill-6.json", "pair-drill: 70 of 100", "✓ ✓ ✖ ✖ ✓ ✓", []),
         (SEVENTH / "drill-7.json", "vault-drill: 88 of 100", "✓ ✓ ✖ ✖ ✖ ✓ ✓", []),
         (EIGHTH / "drill-8.json", "shop-drill: 91 of 100", "✓ ✓ ✖ ✓ ✓ ✓", []),
+        (NINTH / "drill-9.json", "kiosk-drill: 83 of 100", "✓ ✓ ✖ ✓ ✓ ✓", []),
     ],
     ids=sample_id,
 )
@@ -642,15 +814,39 @@ def test_saved_application_drill_keeps_its_commands_and_cause_code(tmp_path, cap
     assert re.search(r"--cause 1-826268 .*--family application", capsys.readouterr().out)
 
 
-def test_saved_application_drill_keeps_its_progress_and_trend(tmp_path, monkeypatch, run_json):
+@pytest.mark.parametrize("option", ["--score", "--postmortem"])
+def test_saved_server_drill_keeps_its_trial_and_leftovers(option, tmp_path, capsys):
+    assert run(["drills", option, copied(NINTH / "drill-9.json", tmp_path)]) == 0
+    text = capsys.readouterr().out.lower()
+    assert "381 acknowledged writes" in text
+    assert "after a short stall, the service recovered by itself" in text
+    assert re.search("needless:? +app still has retries 2", text)
+    assert re.search("changed:? +db has slowlog-max-len 64", text)
+    unescaped = text.replace("\\", "")  # the postmortem is Markdown
+    commands = re.findall(r"\$ (.*) \(exit 0\)", unescaped)
+    assert (len(commands), commands[-1]) == (5, "echo ***")
+
+
+@pytest.mark.parametrize(
+    ("sample", "name", "solved", "recovery_and_impact"),
+    [
+        (EIGHTH / "drill-8.json", "20261231-215854-shop-drill", {"short_timeout": 91}, (9.2, 105)),
+        (NINTH / "drill-9.json", "20270102-085050-kiosk-drill", {"no_replica": 83}, (8.1, 42)),
+    ],
+    ids=[EIGHTH.name, NINTH.name],
+)
+def test_saved_drill_keeps_its_progress_and_trend(
+    sample, name, solved, recovery_and_impact, tmp_path, monkeypatch, run_json
+):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     drills_home().mkdir()
-    copied(EIGHTH / "drill-8.json", drills_home() / "20261231-215854-shop-drill.json")
+    copied(sample, drills_home() / f"{name}.json")
     report = run_json("drills")
-    progress = report["progress"]["shop-drill"]
-    assert (progress["causes"], progress["solved"]) == (1, {"short_timeout": 91})
+    slug = name.split("-", 2)[-1]
+    progress = report["progress"][slug]
+    assert (progress["causes"], progress["solved"]) == (1, solved)
     (trend,) = report["trends"]
-    assert [(attempt["recover_s"], attempt["impact"]) for attempt in trend["attempts"]] == [(9.2, 105)]
+    assert [(attempt["recover_s"], attempt["impact"]) for attempt in trend["attempts"]] == [recovery_and_impact]
 
 
 @pytest.mark.exhaustive(keep=1)
