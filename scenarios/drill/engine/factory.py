@@ -115,7 +115,7 @@ def create_session(
     server_driver = None
     short_batch_s = SHORT_BASELINE_S / plan.baseline_batches if has_short_baseline else 0.0
     if servers is not None:
-        driver = server_driver = ServerDriver(servers, LEVELS[plan.level].batch_interval_s * scale, journal)
+        driver = server_driver = ServerDriver(servers, LEVELS[plan.level].batch_interval_s * scale, journal, script)
         rubric = build_rubric(spec, plan.level)
     elif spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)

@@ -10,9 +10,9 @@ import asyncio
 import random
 import shutil
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
-from functools import partial
+from functools import cached_property, partial
 from math import inf
 from typing import Any
 
@@ -46,9 +46,12 @@ from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.inspection import FailoverTest, find_damage, find_invented_orders
 from scenarios.drill.servers.ledger import Ledger
 from scenarios.drill.servers.leftovers import LeftoverFinder, ServerSettings
+from scenarios.drill.servers.moved_lines import MovedLines
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.operations import Operations, list_infrastructure
 from scenarios.drill.servers.trial import run_trial
+from scenarios.drill.trainee.actions import DrillAction
+from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 
 POLL_INTERVAL_S = 0.1
@@ -72,8 +75,11 @@ class ServerDriver:
 
     needs_unmitigated_rerun = False
 
-    def __init__(self, drill: ServerDrill, batch_s: float, journal: Journal) -> None:
+    def __init__(
+        self, drill: ServerDrill, batch_s: float, journal: Journal, script: Sequence[DrillAction] = ()
+    ) -> None:
         self._drill = drill
+        self._script = script
         self._passwords = drill.list_passwords()
         self._batch_s = batch_s
         self._journal = journal
@@ -543,6 +549,15 @@ class ServerDriver:
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         return self._observations[batch.began_s]
+
+    def find_moved_line(
+        self, action: DrillAction, batches: Mapping[int, Sequence[ObservedLine]]
+    ) -> tuple[str, str] | None:
+        return self._moved_lines.find(action, batches)
+
+    @cached_property
+    def _moved_lines(self) -> MovedLines:
+        return MovedLines(self._drill, self._script)  # not earlier, because the changes may have placeholders
 
     # ---- commands of the trainee and the instructor
 

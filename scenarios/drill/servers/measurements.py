@@ -70,6 +70,11 @@ def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed
     )
 
 
+def is_evidence(cause: ServerCause, line: ObservedLine) -> bool:
+    """Return whether a line of an affected batch is a relevant pin."""
+    return _shows_cause(cause, line) or _shows_symptom(cause, line)
+
+
 def _shows_cause(cause: ServerCause, line: ObservedLine) -> bool:
     if line.process == CHANGE_LOG:
         return line.text == escape_line(cause.change)

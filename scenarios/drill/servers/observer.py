@@ -41,6 +41,11 @@ _PREFIX = re.compile(
 )
 
 
+def format_for_console(text: str) -> str:
+    """Mask, shorten and escape the text of a log line."""
+    return escape_line(mask_credentials(text)[:LINE_CHARS_MAX])  # PostgreSQL logs a failed statement
+
+
 class ServerObserver:
     """Collects the lines and requests of the current batch, and keeps the trainee's copy of each log in `log_dir`.
 
@@ -147,7 +152,7 @@ class ServerObserver:
             return
         if number == LINES_MAX:
             text = f"too many lines, so some are omitted; read them in the shell, in logs/{process}.log"
-        text = escape_line(mask_credentials(text)[:LINE_CHARS_MAX])  # PostgreSQL logs a failed statement
+        text = format_for_console(text)
         self._lines.append(ObservedLine(round(at_s * NS), f"trace/{process}", text, level == "DEBUG", number, level))
 
     def snapshot(self, view: ClusterView, at_s: float) -> BatchObservation:

@@ -125,11 +125,9 @@ class Console:
             effect = self._resolve()
         elif action.verb == Verb.HINT:
             action = replace(action, argument=self._next_hint())
-        elif action.verb == Verb.PIN:
-            target, effect = self._find_pin_target(action.argument)
+        elif action.verb in (Verb.PIN, Verb.UNPIN):
+            target, effect = self._resolve_pin(action, is_scripted=is_scripted)
             action = replace(action, argument=target)
-        elif action.verb == Verb.UNPIN:
-            action = replace(action, argument=self._find_pin_to_remove(action.argument))
         self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect, actor=actor or UNSET))
         return effect
 
@@ -222,6 +220,16 @@ class Console:
         if all(question.topic != parse_answer(text).topic for question in questions):
             asked = " ".join(question.prompt for question in questions)
             raise UsageError(f"answer: {text!r} does not fit. {asked}")
+
+    def _resolve_pin(self, action: DrillAction, *, is_scripted: bool) -> tuple[str, str]:
+        """Return the target of a `pin` or `unpin`, and the text to record with it."""
+        moved = None
+        if is_scripted and self.servers is not None:  # a trainee reads the IDs from the current log
+            moved = self.servers.find_moved_line(action, dict(self._lines_by_batch()))
+        if action.verb == Verb.PIN:
+            return moved or self._find_pin_target(action.argument)
+        argument = moved[0] if moved else action.argument
+        return self._find_pin_to_remove(argument), ""
 
     def _find_pin_target(self, argument: str) -> tuple[str, str]:
         """Convert the argument of a `pin` command to (line id, line text), or to (file, "") for a whole log file.

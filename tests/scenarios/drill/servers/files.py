@@ -22,6 +22,20 @@ repair = ["{UNBLOCK}", "redis-cli config rewrite"]
 diagnostics = [{{command = "redis-cli config get 'min-*'", notice = "It is {{count}}.", expect = "^{{count}}$"}}]
 detail = ["cache"]
 """
+# With seed 1, the trigger is the second change in 0.8.0, and the first of its batch in later versions.
+CHANGED_CAUSES = f"""
+other_changes = ["config rollout: rotate the keys", "new wording on receipts"]
+other_diagnoses = ["The disk is full"]
+releases = [{{ version = "1.0", notes = "first release" }}]
+shell.command.redis-cli = 'PATH=$SYSTEM_PATH exec redis-cli -p {{cache.client}} "$@"'
+
+[cause.no_replica]
+diagnosis = "The primary requires a replica"
+inject = "redis-cli config set min-replicas-to-write 1"
+change = "config rollout: require a replica"
+check = "redis-cli config get min-replicas-to-write | grep -x 0"
+repair = ["{UNBLOCK}"]
+"""
 
 
 def write_drill(folder, causes=CAUSES, servers=SERVERS):
