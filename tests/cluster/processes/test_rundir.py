@@ -18,8 +18,7 @@ from cluster.processes import rundir
 @pytest.fixture
 def base() -> Iterator[Path]:
     """Provide a directory whose path is short enough for a Unix socket."""
-    path = Path(os.path.realpath("/tmp")) / f"fl-{os.getpid()}-rundir"
-    path.mkdir(mode=0o700)
+    path = Path(tempfile.mkdtemp(prefix="fl-", dir=os.path.realpath("/tmp")))
     yield path
     shutil.rmtree(path, ignore_errors=True)
 
@@ -146,13 +145,18 @@ def test_unusable_runtime_directory_falls_back(elsewhere: Path, monkeypatch: pyt
 
 
 @pytest.mark.parametrize("of", ["", "incidents", "runs"])
-def test_foreign_fallback_directory_is_skipped(elsewhere: Path, monkeypatch: pytest.MonkeyPatch, of: str) -> None:
+def test_foreign_fallback_directory_is_skipped(
+    base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch, of: str
+) -> None:
     """Any user can create the directory in /tmp, and only that user can remove it."""
     monkeypatch.delenv("XDG_RUNTIME_DIR", raising=False)
+    assert rundir._default_bases()[:2] == [elsewhere, Path("/tmp", elsewhere.name)]
+    # The directory in the real /tmp belongs to the user's own labs.
+    monkeypatch.setattr(rundir, "_default_bases", lambda: [elsewhere, base / elsewhere.name])
     ours = elsewhere.with_name(f"{elsewhere.name}-{of}") if of else elsewhere
     assert rundir.base_dir(purpose=of) == ours
     ours.chmod(0o755)  # treated like another user's directory
-    assert rundir.base_dir(purpose=of) == Path("/tmp", ours.name)
+    assert rundir.base_dir(purpose=of) == base / ours.name
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a folder away")

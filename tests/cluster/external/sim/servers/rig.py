@@ -2,6 +2,7 @@
 
 import sys
 import textwrap
+import uuid
 from contextlib import closing, contextmanager
 
 from cluster.core.types import SECOND
@@ -38,6 +39,14 @@ def run_alone(folder, command, *, seed=0, **settings):
             loop.advance()
             programs.advance()
     return exits[0].status, list(program.log_tail)
+
+
+def fill_unique_name(text):
+    """Replace UNIQUE with a new file name.
+
+    A simulated server uses the host's file in /tmp or /dev/shm if one of that name exists, so a fixed name is not safe.
+    """
+    return text.replace("UNIQUE", uuid.uuid4().hex)
 
 
 def python_table(table, code, keys=""):

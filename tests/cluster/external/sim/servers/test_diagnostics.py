@@ -8,7 +8,7 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from tests.cluster.external.sim.servers import test_fleet
-from tests.cluster.external.sim.servers.rig import python_table
+from tests.cluster.external.sim.servers.rig import fill_unique_name, python_table
 from tests.programs import needs
 
 pytestmark = [needs("native"), pytest.mark.exhaustive]
@@ -28,7 +28,8 @@ def pair(listening, calling):
 
 
 def test_failed_start_names_the_port_that_the_server_opened(run):
-    code = LISTEN + "local = socket.socket(socket.AF_UNIX); local.bind('/tmp/admin'); local.listen()\n" + WAIT
+    code = LISTEN + "local = socket.socket(socket.AF_UNIX); local.bind('/tmp/UNIQUE'); local.listen()\n" + WAIT
+    code = fill_unique_name(code)
     with pytest.raises(EnvironmentFailed, match=f"listens on port 7100 instead of 10010.*{{http}}.*{READY}"):
         run(python_table("server.a", code, "ports = ['http']"))
 

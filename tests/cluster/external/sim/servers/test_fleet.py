@@ -12,7 +12,7 @@ from cluster.core.types import SECOND
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
 from cluster.telemetry.traffic import StderrLogged
-from tests.cluster.external.sim.servers.rig import open_sweep, python_table
+from tests.cluster.external.sim.servers.rig import fill_unique_name, open_sweep, python_table
 from tests.programs import needs
 
 pytestmark = needs("native")
@@ -205,8 +205,8 @@ def test_host_sockets_and_temporary_files_are_out_of_reach(run):
 
 
 def test_only_a_write_to_the_hosts_files_is_a_warning(run, tmp_path):
-    code = "[open(path, 'w') for path in ('{dir}/state', '{data}/a', '/tmp/faultline-a', '/dev/null', '/dev/stderr')];"
-    [warning] = run(python_table("server.a", code + WAIT))[0].warnings.values()
+    code = "[open(path, 'w') for path in ('{dir}/state', '{data}/a', '/tmp/UNIQUE', '/dev/null', '/dev/stderr')];"
+    [warning] = run(python_table("server.a", fill_unique_name(code) + WAIT))[0].warnings.values()
     assert str(tmp_path) in warning
 
 

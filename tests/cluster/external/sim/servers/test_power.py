@@ -9,7 +9,7 @@ from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.errors import EnvironmentFailed
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import choose_setup
-from tests.cluster.external.sim.servers.rig import open_sweep, python_table
+from tests.cluster.external.sim.servers.rig import fill_unique_name, open_sweep, python_table
 from tests.cluster.external.sim.servers.test_fleet import WAIT, run  # noqa: F401
 from tests.programs import needs
 from tui.cli.exits import report_internal_error
@@ -46,10 +46,11 @@ def test_server_must_rewrite_or_exit_after_a_failed_sync(run, response, fails):
 
 
 @pytest.mark.parametrize(
-    ("command", "losers"), [("cat {b.data}/f >/tmp/b-copy", "n1 n2"), ("sync", "n2"), ("echo >{b.data}/f", "n1")]
+    ("command", "losers"), [("cat {b.data}/f >/tmp/UNIQUE", "n1 n2"), ("sync", "n2"), ("echo >{b.data}/f", "n1")]
 )
 def test_action_syncs_only_the_disks_that_it_changes(run, monkeypatch, command, losers):
     monkeypatch.setattr("cluster.external.sim.disk.machine._KEEP_CHANCES", (0,))
+    command = fill_unique_name(command)
     code = "time.sleep(1); open('{data}/f', 'w').write('x');" + WAIT
     file = python_table("server.a", code, f"action.act.command = ['sh', '-c', '{command}']")
     outcome, _ = run(file + python_table("server.b", code), "at 2 action act a", "at 3 power all for 1s")
@@ -59,14 +60,14 @@ def test_action_syncs_only_the_disks_that_it_changes(run, monkeypatch, command, 
 @pytest.mark.parametrize(
     ("code", "is_noted"),
     [
-        ("open('/dev/shm/a-block', 'a+').write('x')", True),
-        ("open('/tmp/a-output', 'a').write('x'); open('/tmp/a-socket.lock', 'a+').write('x')", False),
-        ("open('/tmp/a-scratch', 'w').write('x'); open('/tmp/a-scratch'); open('{data}/f', 'a+').write('x')", False),
-        ("import mmap; f = open('/dev/shm/a-pool', 'a+'); f.truncate(9); mmap.mmap(f.fileno(), 9)[0] = 1", False),
+        ("open('/dev/shm/UNIQUE', 'a+').write('x')", True),
+        ("open('/tmp/UNIQUE', 'a').write('x'); open('/tmp/UNIQUE.lock', 'a+').write('x')", False),
+        ("open('/tmp/UNIQUE', 'w').write('x'); open('/tmp/UNIQUE'); open('{data}/f', 'a+').write('x')", False),
+        ("import mmap; f = open('/dev/shm/UNIQUE', 'a+'); f.truncate(9); mmap.mmap(f.fileno(), 9)[0] = 1", False),
     ],
 )
 def test_note_names_only_temporary_data_that_recovery_can_read(run, code, is_noted):
-    outcome, _ = run(python_table("server.a", f"{code}; {WAIT}"), "at 1 power a for 1s")
+    outcome, _ = run(python_table("server.a", f"{fill_unique_name(code)}; {WAIT}"), "at 1 power a for 1s")
     assert (outcome.verdict, "temporary data" in outcome.notes) == ("pass", is_noted)
 
 
