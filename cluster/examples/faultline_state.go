@@ -22,6 +22,7 @@ type faultlineOptions struct {
 	Commit   interface{} // the commit index
 	Instance interface{} // a pointer to the node, if one process runs all nodes; only changes are then printed
 	Killed   bool        // whether the test has killed this instance
+	Test     string      // a name for the cluster, if tests run in parallel or one test has several clusters
 }
 
 // Call this after loading the state and after each change, while you hold the state's lock.
@@ -46,6 +47,9 @@ func faultlineState(selfID, role, term, votedFor interface{}, options ...faultli
 	}
 	if option.Commit != nil {
 		fields["commit"] = option.Commit
+	}
+	if option.Test != "" {
+		fields["faultline_test"] = option.Test
 	}
 	if option.Killed {
 		fields["faultline_killed"] = true

@@ -78,6 +78,8 @@ class Cluster:
     Attributes:
         label: The value of `TEST_FIELD`, if there was one.
         boundary_count, root_count: The runner's counts when the last node joined, and when the first did.
+        killed_boundary_count: The former count when the last node was killed, if all are.
+        live_root_count: The latter count when a node that was not killed last reported.
         members: The current instances, by ID.
         is_labelled_by_nodes: Whether its nodes' own lines have the label, so that they can alternate with others.
         was_left: Whether another cluster has reported since the last node joined.
@@ -93,6 +95,8 @@ class Cluster:
     label: str = ""
     boundary_count: int = 0
     root_count: int = 0
+    killed_boundary_count: int | None = None
+    live_root_count: int = 0
     members: dict[str, Member] = field(default_factory=dict)
     began_in_term_0: bool = False
     is_labelled_by_nodes: bool = False

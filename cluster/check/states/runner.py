@@ -27,8 +27,8 @@ NAME_CHARS_MAX: Final = 80
 _MESSAGE_CHARS_MAX: Final = 200
 _CASES_MAX: Final = 10_000  # the failure of an older subtest still counts, but loses its message
 
-# What CI services and Docker Compose put before each line: `job<tab>step<tab>`, a time, `[name]` or `name |`.
-_PREFIX: Final = r"\ufeff?(?:(?:[^\t]+\t[^\t]+\t)?\d[\d:.,/TZ+-]+ |\[[^\]]*\] |[\w.-]+ +\| ){0,4}"
+# What CI services and Docker put before each line: `job<tab>step<tab>`, a time, `[name]`, `name |` or `#12`.
+_PREFIX: Final = r"\ufeff?(?:(?:[^\t]+\t[^\t]+\t)?\d[\d:.,/TZ+-]+ |\[[^\]]*\] |[\w.-]+ +\| |#\d+ ){0,4}"
 _ANNOUNCEMENT: Final = re.compile(r"=== (RUN|PAUSE|CONT|NAME) +(\S+)")
 _RESULT: Final = re.compile(r"--- (PASS|FAIL|SKIP): (\S+)(?: \((\d{1,9}(?:\.\d+)?) ?s)?")
 _COURSE_RESULT: Final = "... Passed --"
@@ -36,11 +36,12 @@ _SUMMARY: Final = re.compile(
     r"^(ok|FAIL) *\t(\S*)|\b(ok|FAIL)(?: *\t| {2,})(\S+)\s+(?:\d+\.\d+s|\(cached\)|\[\w+ failed\])"
 )
 _MESSAGE: Final = re.compile(rf"{_PREFIX}(?: +[\w.-]+\.go:\d+: |Fatal: )(.+)")
-_CERTAIN_FAILURE: Final = re.compile(
-    r"^panic: .*|^WARNING: DATA RACE"
-    r"|\bFAILED \((?:failures|errors)=\d.*"  # unittest
-    r"|(?:^|(?<== ))[1-9]\d* failed(?:, \d+ \w+)* in \d+\.\d+s"  # pytest
-    r"|\btest result: FAILED\. \d+ passed; \d+ failed"  # Cargo
+_CERTAIN_FAILURE: Final = re.compile(r"^panic: .*|^WARNING: DATA RACE")
+_OTHER_RUNNER_FAILURE: Final = re.compile(
+    rf"{_PREFIX}(?:=+ )?("
+    r"FAILED \((?:failures|errors)=\d.*"  # unittest
+    r"|FAILED \S+\.py::.*|[1-9]\d* failed(?:, \d+ \w+)* in \d+\.\d+s"  # pytest
+    r"|test \S+ \.\.\. FAILED|test result: FAILED\. \d+ passed; \d+ failed|error: test failed(?=, to rerun))"  # Cargo
 )
 # A test can also print these about another process, so a later pass overrules them.
 _CRASH: Final = re.compile(rf"{_PREFIX}((?:panic|fatal error): .+|(?:\^C)?signal: [a-z ()]+$)")
@@ -57,7 +58,8 @@ class Case:
         start_us: When it started or, after `t.Parallel`, continued.
         is_parallel: Whether it has called `t.Parallel`.
         failure: The case itself if it has failed, or its first failed subtest.
-        message: The last text that it logged, or the reason why its process ended.
+        message: The last text that it logged, or the last words of its process.
+        is_message_unsure: Whether another text may be the reason of its failure. Go prints errors and logs alike.
     """
 
     name: str
@@ -69,6 +71,7 @@ class Case:
     has_result: bool = False
     failure: Case | None = None
     message: str = ""
+    is_message_unsure: bool = False
     duration_s: float = 0
 
     def list_lineage(self) -> Iterator[Case]:
@@ -98,6 +101,7 @@ class RunnerOutput:
         boundary_count, root_count, process_count: How many starts and ends of cases, starts of top-level tests, and
             ends of processes there have been.
         failed_count: The number of failed cases, without those that only have a failed subtest.
+        first_unfinished: The first test whose output stops without a result.
     """
 
     def __init__(self) -> None:
@@ -106,6 +110,7 @@ class RunnerOutput:
         self.root_count = 0
         self.process_count = 0
         self.failed_count = 0
+        self.first_unfinished: Case | None = None
         self._first_failed: Case | None = None
         self._cases: dict[str, Case] = {}  # by name
         self._running: list[Case] = []  # without the paused ones
@@ -146,6 +151,8 @@ class RunnerOutput:
         # `go test ./...` ends with one more FAIL, which is about the earlier packages.
         if self._last_words is not None and (self._running or not self.failed_count):
             self._fail_running(self._last_words, at_us)
+        unfinished = (case for case in self._running if not case.failure)
+        self.first_unfinished = self.first_unfinished or next(unfinished, None)
         self._last_words = None
 
     def _read_announcement(self, verb: str, name: str, at_us: Micros) -> None:
@@ -243,12 +250,16 @@ class RunnerOutput:
 
     def _read_text(self, line: str, at_us: Micros) -> None:
         if message := _MESSAGE.match(line):
+            self.current.is_message_unsure = bool(self.current.message)
             self.current.message = message[1].strip()[:_MESSAGE_CHARS_MAX]
         elif failure := _CERTAIN_FAILURE.search(line):
             if self.current.failure:  # Go prints a test's result before its panic
                 self.current.failure.message = failure[0][:_MESSAGE_CHARS_MAX]
             self._last_words = failure[0]
             self._fail_running(failure[0], at_us)
+        elif not self._running and (summary := _OTHER_RUNNER_FAILURE.match(line)):
+            if not self._has_process_failed:  # nothing links it to a cluster
+                self._fail(Case("", at_us, message=summary[1][:_MESSAGE_CHARS_MAX]))
         elif crash := _CRASH.match(line):
             self._last_words = self._last_words or crash[1]
         elif _EXIT.match(line):
@@ -278,6 +289,7 @@ class RunnerOutput:
             case = Case(package[:NAME_CHARS_MAX], at_us)
         if not case.failure:
             case.message = message[:_MESSAGE_CHARS_MAX]
+            case.is_message_unsure = message == self._read_last_line()
         self._fail(case)
 
     def _fail(self, case: Case) -> None:

@@ -28,12 +28,12 @@ from cluster.core.types import Micros
 _NODES_MAX: Final = 50
 _INSTANCES_MAX: Final = 10_000  # an instance's threads end long before this many others have started
 _OPEN_CLUSTERS_MAX: Final = 64  # Go runs as many tests at once as there are cores
-_NAME_CLUSTERS: Final = f'name the cluster in each state line, with "{TEST_FIELD}"'
+_NAME_CLUSTERS: Final = f'give each cluster a name of its own, in "{TEST_FIELD}"'
 
 
 _PARALLEL: Final = Doubt(
     "tests ran in parallel, and their state lines cannot be told apart",
-    f"run one test at a time, with `go test -v -parallel 1` or -run NAME, or {_NAME_CLUSTERS}",
+    f"run one test at a time (in Go, with -parallel 1 or -run NAME), or {_NAME_CLUSTERS}",
 )
 _UNCLEAR_START: Final = Doubt("a node either restarts without its state, or begins a new cluster", _NAME_CLUSTERS)
 _TOO_MANY_NODES: Final = Doubt(f"a test has more than {_NODES_MAX} node IDs", _NAME_CLUSTERS)
@@ -199,19 +199,30 @@ class ClusterSorter:
         owner = cluster.owner
         is_same_test = not self._is_in_later_test(cluster)
         is_running = is_same_test and not owner.has_ended
-        # Outside parallel tests, a label that returns after another one can be the next run of that test.
-        if line.test and is_running and (owner.root.is_parallel or owner.is_parallel or not cluster.was_left):
+        if line.test and is_running and any(case.is_parallel for case in owner.list_lineage()):
+            return Origin.SAME_CLUSTER  # the boundary was probably that of another test
+        if self._names_earlier_test(cluster, line):
             return Origin.SAME_CLUSTER
         is_still_starting = line.own_id not in cluster.members and not _has_held_election(cluster)
         if is_still_starting and is_same_test and (line.test or is_running):
             return Origin.SAME_CLUSTER
-        if is_same_test and has_saved_state(cluster, line):
+        is_shared = cluster.live_root_count == self._runner.root_count != cluster.root_count
+        if (is_same_test or is_shared) and has_saved_state(cluster, line):
             return Origin.SAME_CLUSTER
-        if cluster.was_left:
+        if cluster.killed_boundary_count not in (None, self._runner.boundary_count):
+            is_in_use = False  # a test that crashes all nodes would also restart them
+        elif cluster.was_left:
             is_in_use = is_same_test and cluster.is_interleaved
         else:
             is_in_use = is_running and (cluster.is_guessed or owner in self._runner.current.list_lineage())
         return find_origin(cluster, line, upcoming, is_in_use=is_in_use)
+
+    def _names_earlier_test(self, cluster: Cluster, line: NodeLine) -> bool:
+        """Return whether a line names the finished test that started `cluster`. No new cluster would take that name."""
+        if not line.test or line.test != cluster.owner.name or not cluster.owner.has_ended:
+            return False
+        running_names = [each.name for case in self._runner.list_running() for each in case.list_lineage()]
+        return bool(running_names) and line.test not in running_names
 
     def _begin(self, label: str, at_us: Micros) -> Cluster:
         for each in list(self._open):
@@ -265,7 +276,12 @@ class ClusterSorter:
         member.is_killed |= line.is_killed
         if line.term is not None and not line.is_killed:
             member.last = line
+            cluster.live_root_count = self._runner.root_count
         cluster.members[line.own_id] = member
+        if not all(each.is_killed for each in cluster.members.values()):
+            cluster.killed_boundary_count = None
+        elif cluster.killed_boundary_count is None:
+            cluster.killed_boundary_count = self._runner.boundary_count
         if line.instance:
             self._instances[self._key(cluster, line)] = member
             forget_oldest(self._instances, _INSTANCES_MAX)

@@ -163,6 +163,8 @@ def check_log(name: str, lines: Iterable[str]) -> LogReport:
     for runner in reader.runners:
         report.failed_count += runner.failed_count
         report.first_failure = report.first_failure or runner.first_failure
+        if case := runner.first_unfinished:
+            report.checks.notes.append(f"{case.name}, from line {case.start_us}, has no result; the log may be cut off")
     if not report.test_count and not report.doubt:
         problem = next(iter(report.warnings.values()), "no node reports its state")
         raise UsageError(f"{name}: {problem}; {INSTRUCTIONS}")

@@ -38,7 +38,8 @@ _EVENTS_KEPT_MAX: Final = 1_000
 _SHOWN_MAX: Final = 3  # of elections, and of restarts, so that a story fits on a screen
 _LAST_PERIOD_US: Final[Micros] = 10 * SECOND  # 6.5840's tester waits this long for an agreement
 _MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}" (in Go, Instance).'
-_MARK_TESTS: Final = f'If a new test began there, use `go test -v`, or report "{TEST_FIELD}".'
+_MARK_TESTS: Final = f'If a new test began there, name each cluster in "{TEST_FIELD}", or give `go test` the option -v.'
+_MARK_CLUSTERS: Final = f'If a new cluster began there, give each a name of its own in "{TEST_FIELD}".'
 # A log does not show the responses, and some programs store the candidate before they compare the logs.
 _REJECTED_VOTE: Final = "If the node rejected that request, it should not have stored the vote."
 
@@ -183,12 +184,24 @@ class Journal:
         stated = {line.at_us for line in proof.lines}
         context = {line.at_us: line for line in (*elections, *votes, *restarts, *chain(*losses))}
         lines = [line for line in context.values() if line.at_us not in stated or line.kind == "repair"]
-        is_reset = violation.check_name in (MonotonicTerm.name, MonotonicCommit.name)
-        advice = ((_MARK_RESTARTS, self.group.cluster.has_instances), (_MARK_TESTS, self.test))
-        remark = " ".join(text for text, is_marked in advice if is_reset and not is_marked)
+        remark = self._advise_on_reset(violation)
         if violation.check_name == ElectionRestriction.name and first == last:  # the proof has no election
             remark = _REJECTED_VOTE
         return self._display(replace(proof, lines=(*lines, *proof.lines), remark=remark))
+
+    def _advise_on_reset(self, violation: Violation) -> str:
+        """Say how to mark a restart or a new cluster, if the violation may be one that was not marked."""
+        if violation.check_name not in (MonotonicTerm.name, MonotonicCommit.name):
+            return ""
+        advice = []
+        if not self.group.cluster.has_instances:
+            advice.append(_MARK_RESTARTS)
+        state = self._states.get(violation.observations[-1].node)
+        if not self.test:
+            advice.append(_MARK_TESTS)
+        elif state and not state.term:
+            advice.append(_MARK_CLUSTERS)
+        return " ".join(advice)
 
     def _lacks_committed_entry(self, state: RaftState) -> bool:
         if state.log.holds(self._highest_commit):
@@ -236,7 +249,7 @@ class Journal:
         parts = [f"At its end, {leader.node} led term {leader.term}" if leader else "At its end, no node led"]
         ages_us = list(map(self._find_age_us, self._elections)) if has_times else []
         if (count := sum(age_us < _LAST_PERIOD_US for age_us in ages_us)) > 1:
-            parts[0] += f", after {count} changes of leader in {_format_seconds(ages_us[-count])}"
+            parts[0] += f", after {count} successful elections in {_format_seconds(ages_us[-count])}"
         elif leader and ages_us and self._elections[-1].nodes == (leader.node,):
             parts[0] += f", and had for {_format_seconds(ages_us[-1])}"
         if self._last_commit:

@@ -144,8 +144,11 @@ def _name_test(test: Journal) -> str:
 def _describe_result(name: str, first_line: int, failure: Case | None) -> str:
     if failure is None:
         return f"{name}, from line {first_line}, reported no failure"
-    message = f": {failure.message}" if failure.message else ""
-    return f"{name}, from line {first_line}, failed{message}"
+    result = f"{name}, from line {first_line}, failed"
+    if not failure.message:
+        return result
+    separator = "; its last message: " if failure.is_message_unsure else ": "
+    return f"{result}{separator}{failure.message}"
 
 
 def _list_notes(report: LogReport) -> list[str]:

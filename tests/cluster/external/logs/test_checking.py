@@ -12,6 +12,7 @@ PASS, VIOLATION, UNKNOWN = Verdict.PASS, Verdict.VIOLATION, Verdict.UNKNOWN
 PAUSES = ["=== RUN   TestA", "=== PAUSE TestA", "=== RUN   TestB", "=== PAUSE TestB"]
 PARALLEL = [*PAUSES, "=== CONT  TestA", "=== CONT  TestB"]
 SECOND_LEADER = state(2, "leader", 1, 2)
+KILLS = [state(node, term=2, faultline_killed=True) for node in range(3)]
 # S1 restarts without its vote, and elects S2 in the same term.
 AMNESIA = [state(1, life=2), state(2, "candidate", 1, 2), state(1, "follower", 1, 2, life=2), SECOND_LEADER]
 
@@ -67,6 +68,23 @@ CLUSTERS = {
             state(2, "leader", 2, 2, life=2),
         ],
     ),
+    "label of a finished subtest": (
+        VIOLATION,
+        1,
+        [run("T", "T/a"), election(faultline_test="T/a"), run("T/b"), election(life=2, faultline_test="T/a")],
+    ),
+    "one label for two clusters": (
+        UNKNOWN,
+        2,
+        [run("T"), election(faultline_test="T"), run("T/a"), election(life=2, faultline_test="T")],
+    ),
+    "restart from disk in the next test": (
+        PASS,
+        1,
+        [run("T"), election(), run("U"), state(2, term=1), state(1, "follower", 1, 0, life=2)],
+    ),
+    "killed before a subtest": (PASS, 2, [run("T"), election(), KILLS, run("T/a"), election(life=2)]),
+    "killed in a subtest": (UNKNOWN, 2, [run("T"), election(), run("T/a"), KILLS, election(life=2)]),
     "cluster in each subtest": (PASS, 2, [run("T", "T/a"), election(), run("T/b"), election(2, life=2)]),
     "the same without instances": (PASS, 2, [run("T", "T/a"), election(life=0), run("T/b"), election(2, life=0)]),
     "instances repeat": (PASS, 2, [run("T"), election(), run("U"), election(2)]),
@@ -147,12 +165,21 @@ def test_failure_is_counted_once_with_its_message(prefix, ending, message):
     "summary",
     [
         "FAILED (failures=1)",
+        "FAILED test_raft.py::test_a - AssertionError",
+        "error: test failed, to rerun pass `--lib`",
         "=== 1 failed, 2 passed in 0.12s ===",
         "test result: FAILED. 0 passed; 1 failed; 0 ignored",
     ],
 )
 def test_failed_run_of_another_runner_does_not_pass(summary):
-    assert decide(read(election(), summary)) == UNKNOWN
+    report = read(election(), summary)
+    assert (decide(report), report.shown.failure) == (UNKNOWN, None)
+    assert decide(read(run("T"), election(), summary, "--- PASS: T (1.00s)")) == PASS
+
+
+def test_unfinished_test_passes_with_a_note():
+    report = read(run("T"), election())
+    assert (decide(report), report.checks.notes) == (PASS, ["T, from line 1, has no result; the log may be cut off"])
 
 
 def test_crash_of_a_child_process_is_overruled_by_a_pass():

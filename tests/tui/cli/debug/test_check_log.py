@@ -221,6 +221,11 @@ def test_failed_test_with_a_violation_also_describes_its_end(check):
     assert "failed: failed to reach agreement\nending     At its end, S0 led term 1" in out
 
 
+def test_last_of_several_messages_is_not_called_the_reason(check):
+    ending = ["    a_test.go:9: no agreement", "    a_test.go:3: cleanup done", "--- FAIL: TestA (1.00s)"]
+    assert "failed; its last message: cleanup done" in check(["=== RUN   TestA", *election(), *ending])[1]
+
+
 def test_failed_test_without_state_lines_is_named_first(check):
     code, out = check(["=== RUN   TestA", *election(), "=== RUN   TestB", "--- FAIL: TestB (0.00s)"])
     assert (code, out.startswith("FAILED  TestB failed")) == (3, True)
@@ -276,7 +281,8 @@ type stateLock struct { sync.Mutex; rf *Raft }
 func (l *stateLock) Unlock() { l.rf.report(); l.Mutex.Unlock() }
 func (rf *Raft) report() {
     faultlineState(rf.me, rf.role, rf.term, rf.vote, faultlineOptions{
-        Instance: rf, Log: rf.log, First: rf.first, Commit: rf.commit, Roles: []string{"follower", "leader"}})
+        Instance: rf, Log: rf.log, First: rf.first, Commit: rf.commit, Test: "pair",
+        Roles: []string{"follower", "leader"}})
 }
 func (rf *Raft) Change(change func()) { rf.mu.Lock(); defer rf.mu.Unlock(); change() }
 func main() {
@@ -302,7 +308,8 @@ def test_go_function_reports_only_changes_with_their_function(check, tmp_path):
     assert code == 1
     assert "S1 overwrites entry 2" in out
     assert '"role":"leader"' in lines[1]
-    assert "(Change, main.go:12)" in out
+    assert "(Change, main.go:13)" in out
+    assert "pair, from line 1" in out
 
 
 GO_TESTS = """
