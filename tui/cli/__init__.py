@@ -15,6 +15,7 @@ from __future__ import annotations
 import atexit
 import codecs
 import importlib
+import io
 import json
 import os
 import sys
@@ -229,6 +230,8 @@ def faultline() -> None:
 def main() -> None:
     """Set up the standard streams, run the command line and exit the process."""
     _reopen_closed_streams()
+    if isinstance(sys.stdin, io.TextIOWrapper):
+        sys.stdin.reconfigure(errors="replace")  # a byte in another encoding must not end a prompt
     install_lossy_stderr()
     # Characters that the output encoding lacks (LANG=C, undecodable file names) are written as JSON escapes, which also
     # keeps JSON output valid.

@@ -11,10 +11,15 @@ import os
 import select
 from collections.abc import Callable
 
+from cluster.core.errors import EnvironmentFailed
 from cluster.runtime.platform.files import try_add_reader
 
 LINE_BYTES_MAX = 4_096
 _POLL_INTERVAL_S = 0.02
+
+
+def build_read_error(error: OSError) -> EnvironmentFailed:
+    return EnvironmentFailed(f"cannot read the terminal: {error.strerror} (try a new terminal)")
 
 
 class InputWatcher:
@@ -51,13 +56,18 @@ class InputLines:
     """Calls `on_line` for each line, `on_eof` at every EOF (including Ctrl-D), and `on_error` if a read fails."""
 
     def __init__(
-        self, descriptor: int, on_line: Callable[[str], None], on_eof: Callable[[], None], on_error: Callable[[], None]
+        self,
+        descriptor: int,
+        on_line: Callable[[str], None],
+        on_eof: Callable[[], None],
+        on_error: Callable[[], object],
     ) -> None:
         self._source = descriptor
         self._on_line = on_line
         self._on_eof = on_eof
         self._on_error = on_error
         self._partial_line = b""
+        self._error: OSError | None = None
         self._watcher = InputWatcher(descriptor, self._read)
 
     def start(self) -> None:
@@ -66,10 +76,18 @@ class InputLines:
     def stop(self) -> None:
         self._watcher.stop()
 
+    def raise_if_failed(self) -> None:
+        """Raise `EnvironmentFailed` if reading a terminal has failed, unless the cause was a hang-up."""
+        if self._error is not None and os.isatty(self._source):
+            raise build_read_error(self._error)
+
     def _read(self) -> None:
         try:
             data = os.read(self._source, LINE_BYTES_MAX)
-        except OSError:
+        except BlockingIOError:
+            return  # another process shares the terminal, and has read first
+        except OSError as error:
+            self._error = error
             self.stop()
             self._on_error()
             return

@@ -176,6 +176,7 @@ async def _relay_drill(drill: RunningDrill, role: Role) -> bool:
             print(wrap_labelled(mask_controls(f"{message.at_s:6.1f} s  {message.text}")), flush=True)
     finally:
         lines.stop()
+    lines.raise_if_failed()
     return not client.has_left
 
 

@@ -354,6 +354,7 @@ async def _serve_drill(options: DrillOptions, team: Team, settings: ShareSetting
     elif final_view.debrief is not None and options.history_dir is not None:
         _print_to_host(with_launcher_name("Post-mortem: faultline drills --postmortem"))
         _print_to_host(with_launcher_name("Timeline: faultline drills --timeline"))
+    commands.raise_if_failed()  # only now, because the team could finish the drill without the host
     return is_interrupted
 
 

@@ -11,10 +11,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from cluster.text.durations import format_minutes
-from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from tui.cli.drill.output import is_terminal_lost
 from tui.cli.incident.options import print_progress
+from tui.cli.input_lines import InputLines
 
 if TYPE_CHECKING:
     from scenarios.drill.engine.driver import Servers
@@ -89,7 +89,6 @@ async def _run_session(
     from cluster.core.errors import FaultlineError
     from scenarios.drill.engine.attach import serve_drill
     from scenarios.drill.trainee.text_prompt import TextPrompt
-    from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
 
     spec = options.spec
@@ -101,21 +100,18 @@ async def _run_session(
         except FaultlineError as error:
             print(f"  {error}", flush=True)
         in_shell.clear()
-        watcher.start()
+        lines.start()
 
-    def on_input() -> None:
-        line = sys.stdin.readline(DRILL_LINE_CHARS_MAX)
-        word = line.strip().lower()
-        if not line or word in ("quit", "exit", "q"):
-            watcher.stop()
-            # SIGINT shuts everything down, like Ctrl-C. After a lost terminal, SIGTERM leaves the drill resumable.
-            os.kill(os.getpid(), signal.SIGTERM if is_terminal_lost() else signal.SIGINT)
+    def on_line(line: str) -> None:
+        word = line.lower()
+        if word in ("quit", "exit", "q"):
+            _leave(lines)
             return
         if word == "end":
             session.end_early()
             return
         if word in ("shell", "!") and session.servers is not None:
-            watcher.stop()
+            lines.stop()
             in_shell.set()
             tasks.create_task(open_shell(session.servers))
             return
@@ -126,11 +122,16 @@ async def _run_session(
         for text in output:
             print(wrap_labelled(text), flush=True)
 
-    watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
+    lines: InputLines = InputLines(
+        _STDIN_DESCRIPTOR,
+        on_line,
+        on_eof=lambda: _leave(lines),
+        on_error=lambda: tasks.create_task(_leave_after_read_error(lines)),
+    )
     if interactive:
         session.interactive = True
         _print_introduction(session, spec)
-        watcher.start()
+        lines.start()
     try:
         async with (
             asyncio.TaskGroup() as tasks,
@@ -142,7 +143,19 @@ async def _run_session(
             return log
     finally:
         if interactive:
-            watcher.stop()
+            lines.stop()
+
+
+def _leave(lines: InputLines) -> None:
+    lines.stop()
+    # SIGINT shuts everything down, like Ctrl-C. After a lost terminal, SIGTERM leaves the drill resumable.
+    os.kill(os.getpid(), signal.SIGTERM if is_terminal_lost() else signal.SIGINT)
+
+
+async def _leave_after_read_error(lines: InputLines) -> None:
+    """Run as a task, whose exception stops the session and leaves the drill resumable."""
+    lines.raise_if_failed()
+    _leave(lines)
 
 
 def _print_introduction(session: DrillSession, spec: IncidentSpec) -> None:

@@ -143,6 +143,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     if session.run_dir.exists():
         name = session.run_dir.name
         print_line(f"Lab {name} is still running. Run 'faultline attach {name}' to attach, or add --stop to stop it.")
+    lines.raise_if_failed()
     code = client.exit_code()
     reason = derive_interactive_verdict(view, client.script).reason
     if code in (USAGE, UNKNOWN) and not reason:
