@@ -24,6 +24,7 @@ from cluster.telemetry.view import ClusterView
 from tui.cli.exits import TRACEBACK_HINT, TRACEBACK_VARIABLE, wrap_for_stderr
 from tui.cli.handover import HANDOVER
 from tui.cli.idle_gc import collect_when_idle
+from tui.cli.input_lines import build_read_error
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.script_player import run_script_when_ready
 from tui.cli.splash import Splash
@@ -113,8 +114,9 @@ async def run_app(
     )
     saved_history = app.store.ui.history
     on_start = splash.hand_over if splash is not None else None
+    read_errors: list[OSError] = []
     # Textual only calls `driver_class`, so a partial can stand in for the class.
-    app.driver_class = partial(TerminalOutputDriver, on_start=on_start)  # type: ignore[assignment]
+    app.driver_class = partial(TerminalOutputDriver, on_start=on_start, on_read_error=read_errors.append)  # type: ignore[assignment]
     sys.setswitchinterval(THREAD_SWITCH_INTERVAL_S)
     gc.disable()
     loop = asyncio.get_running_loop()
@@ -135,6 +137,8 @@ async def run_app(
             await session.close()
     for warning in app.errors:
         print_notice(warning)
+    if read_errors:
+        raise build_read_error(read_errors[0])
     if app.return_code:
         raise EnvironmentFailed(f"internal error: the dashboard crashed ({TRACEBACK_HINT})")
     return signalled

@@ -2,23 +2,35 @@
 
 With Textual's own driver, the resulting write error ends the writer thread. Later writes then block forever while the
 lab keeps running. This driver catches the error, discards further output and makes the app exit.
+
+It also reads the input itself, because Textual's input thread ends at the first byte that is not UTF-8.
 """
 
 from __future__ import annotations
 
 import asyncio
 import os
+import select
 import signal
 import sys
+import time
 from collections.abc import Callable
-from functools import partial
-from typing import IO, Any
+from contextlib import suppress
+from typing import IO, Any, NoReturn
 
 from textual.app import App
-from textual.drivers import linux_driver
+from textual.constants import ESCAPE_DELAY
 from textual.drivers.linux_driver import LinuxDriver
 
-from tui.terminal.background import BACKGROUND_QUERY, BackgroundReplyParser
+from tui.terminal.background import BACKGROUND_QUERY
+from tui.terminal.input_parser import InputParser
+from tui.terminal.suspend import has_job_control
+from tui.terminal.tokenizer import Tokenizer
+
+_READ_BYTES_MAX = 4_096  # the size of a terminal's input queue on Linux
+_EXIT_POLL_INTERVAL_S = 0.1  # quitting and suspending wait this long for the input thread, as in Textual
+# A read can fail just before a hang-up is visible. This allows a shell on a busy machine to forward its SIGHUP.
+_HANG_UP_GRACE_S = 1.0
 
 
 class TerminalOutput:
@@ -62,11 +74,17 @@ class TerminalOutputDriver(LinuxDriver):
     """Textual's driver for Linux and macOS, writing through `TerminalOutput`.
 
     Whenever the driver takes over the terminal (Textual's "application mode"), it queries the terminal's background
-    colour for the app. It also calls `on_start` with a function that writes to the terminal.
+    colour for the app. It also calls `on_start` with a function that writes to the terminal. If a terminal that is
+    still open cannot be read, `on_read_error` receives the error, and the app exits with a non-zero `return_code`.
     """
 
     def __init__(
-        self, app: App[Any], *, on_start: Callable[[Callable[[str], None]], None] | None = None, **settings: Any
+        self,
+        app: App[Any],
+        *,
+        on_start: Callable[[Callable[[str], None]], None] | None = None,
+        on_read_error: Callable[[OSError], None] = lambda error: None,
+        **settings: Any,
     ) -> None:
         super().__init__(app, **settings)
         loop = asyncio.get_running_loop()
@@ -77,6 +95,7 @@ class TerminalOutputDriver(LinuxDriver):
         self._file = TerminalOutput(sys.__stdout__, lambda: loop.call_soon_threadsafe(app.exit))  # type: ignore[assignment]
         self._title = app.create_terminal_title(self.write) if _supports_osc() else None  # type: ignore[attr-defined]
         self._on_start = on_start or (lambda write: None)
+        self._on_read_error = on_read_error
         self._has_terminal = self._is_suspended = False
         # Textual handles these directly in the signal handler, which can interrupt a write and deadlock on its lock.
         loop.add_signal_handler(signal.SIGTSTP, self._sigtstp_application)
@@ -120,8 +139,18 @@ class TerminalOutputDriver(LinuxDriver):
         super().stop_application_mode()
 
     def _sigtstp_application(self, *signalled: object) -> None:
+        """Restore the terminal, and then stop the whole process group, which includes any wrapper script."""
         self._is_suspended = True
-        super()._sigtstp_application(*signalled)
+        if not self._auto_restart or not has_job_control():
+            super()._sigtstp_application(*signalled)
+            return
+        # As soon as a wrapper stops, the shell takes the terminal, and this process can no longer restore it.
+        self.suspend_application_mode()
+        self._must_signal_resume = True
+        # One signal stops both the wrapper and this process. A second one could arrive after `fg`.
+        handler = signal.signal(signal.SIGTSTP, signal.SIG_DFL)
+        os.killpg(os.getpgrp(), signal.SIGTSTP)
+        signal.signal(signal.SIGTSTP, handler)
 
     def _sigcont_application(self, *signalled: object) -> None:
         """Re-enter application mode on SIGCONT, without starting a duplicate input thread or one that never stops."""
@@ -136,7 +165,49 @@ class TerminalOutputDriver(LinuxDriver):
             super()._sigcont_application(*signalled)
 
     def run_input_thread(self) -> None:
-        """Read input with a parser that also recognizes the terminal's reply about its background colour."""
-        # Textual has no hook for a custom parser, so patch the class that it instantiates.
-        linux_driver.XTermParser = partial(BackgroundReplyParser, self._report_background)  # type: ignore[assignment, attr-defined]
-        super().run_input_thread()
+        try:
+            self._forward_input()
+        except OSError as error:
+            if not self.exit_event.wait(_HANG_UP_GRACE_S):
+                self._loop.call_soon_threadsafe(self._exit_after_read_error, error)
+        except Exception as error:  # noqa: BLE001 - raised again in the app; from here, Textual would exit with status 0
+            self._app.call_later(_raise, error)
+
+    def _forward_input(self) -> None:
+        tokenizer = Tokenizer(ESCAPE_DELAY)
+        parser = InputParser(self._report_background)
+        while not self.exit_event.is_set():
+            data = self._read(tokenizer.timeout_s)
+            if self.exit_event.is_set():
+                return
+            tokens = tokenizer.feed(data) if data else tokenizer.expire()
+            for token in tokens:
+                for message in parser.parse(token):
+                    self.process_message(message)
+
+    def _read(self, timeout_s: float) -> bytes:
+        """Return the next input, or b"" after a silence of `timeout_s` or if the thread must exit."""
+        deadline_s = time.monotonic() + timeout_s
+        while not self.exit_event.is_set():
+            left_s = max(0.0, deadline_s - time.monotonic())
+            readable, _, _ = select.select([self.fileno], [], [], min(left_s, _EXIT_POLL_INTERVAL_S))
+            if readable:
+                with suppress(BlockingIOError):  # another process shares the terminal, and has read first
+                    if data := os.read(self.fileno, _READ_BYTES_MAX):
+                        return data
+                # A closed terminal stays readable until SIGHUP or a failed write ends the app.
+                self.exit_event.wait(_EXIT_POLL_INTERVAL_S)
+            if not left_s:  # only after a last look, so that a stall of this thread does not count as silence
+                break
+        return b""
+
+    def _exit_after_read_error(self, error: OSError) -> None:
+        if os.isatty(self.fileno):
+            self._on_read_error(error)
+            self._app.exit(return_code=1)
+        else:
+            self._app.exit()  # a hang-up
+
+
+def _raise(error: Exception) -> NoReturn:
+    raise error

@@ -95,11 +95,8 @@ class Suspender:
 
 
 def _suspend_process_group() -> None:
-    """Stop the whole process group, as a terminal does. Textual's driver restores the terminal first.
-
-    The group includes any wrapper script that is waiting for this process.
-    """
-    os.killpg(os.getpgrp(), signal.SIGTSTP)
+    """Signal only this process. Its driver stops the group once it has restored the terminal."""
+    os.kill(os.getpid(), signal.SIGTSTP)
 
 
 def has_job_control() -> bool:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from textual.events import Key
 
-from tui.terminal.background import BackgroundReplyParser, is_light
+from tests.tui.terminal.test_input_parser import SILENCE, parse
+from tui.terminal.background import is_light
 
 WHITE = "\x1b]11;rgb:ffff/ffff/ffff\x1b\\"
 
@@ -13,8 +13,8 @@ WHITE = "\x1b]11;rgb:ffff/ffff/ffff\x1b\\"
 def heard(*pieces: str) -> tuple[list[bool], str]:
     """Return the reported backgrounds and the parsed keys."""
     told = list[bool]()
-    parser = BackgroundReplyParser(told.append)
-    return told, "".join(event.key for piece in pieces for event in parser.feed(piece) if isinstance(event, Key))
+    keys = parse(*map(str.encode, pieces), on_background=told.append)
+    return told, "".join(keys)
 
 
 def test_reply_is_filtered_from_key_input() -> None:
@@ -31,10 +31,8 @@ def test_reply_in_an_unknown_format_is_discarded() -> None:
     assert heard("\x1b]11;cmyk:1/2/3/4\x07q") == ([], "q")
 
 
-def test_incomplete_reply_prefix_is_released_as_keys() -> None:
-    told, keys = heard("\x1b]", "x" * 40)  # too long for any escape sequence
-    assert told == []
-    assert keys.endswith("x" * 10)
+def test_late_rest_of_a_reply_is_not_parsed_as_keys() -> None:
+    assert heard(WHITE[:8], SILENCE.decode(), WHITE[8:], "q") == ([True], "q")
 
 
 @pytest.mark.parametrize(
