@@ -22,6 +22,7 @@ from textual import events, on
 from textual.app import App
 from textual.binding import Binding
 from textual.filter import LineFilter
+from textual.widgets import Input
 
 from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
@@ -33,12 +34,15 @@ from tui.shell.controller import Context
 from tui.shell.copying import CopyHandler
 from tui.shell.frame_clock import FPS, FPS_REDUCED_MOTION, FrameClock
 from tui.shell.keyboard import Keyboard
+from tui.shell.keyboard_layouts import find_layout_hint
+from tui.shell.line_editor import LINE_CHARS_MAX
 from tui.shell.mode import Mode
 from tui.shell.mode_set import PaneRenderer
 from tui.shell.motion import PaneThrottle, ReducedMotionThrottle
 from tui.shell.mouse import handle_click
 from tui.shell.overlays import ConfirmScreen, Overlay, redirect_to_overlay
 from tui.shell.painter import Painter
+from tui.shell.pasting import CUT_PASTE, NO_FIELD, accept_paste
 from tui.shell.privacy import redact_paths
 from tui.shell.quitting import QuitHandler
 from tui.shell.screen import ModeScreen
@@ -133,6 +137,8 @@ class FaultlineApp(App[None]):
         self._system_clipboard = Clipboard(self, options.state_dir, None if command == OSC52 else command)
         self._copying = CopyHandler(self, self._system_clipboard)
         self.lost = ""  # the error message, if the session ended unexpectedly
+        self._last_toast = ""
+        self._last_toast_ends_s = 0.0
         self._theming = ThemeManager(self, theme, config, self._options.state_dir)
         self.set_terminal_background = self._theming.set_background
         self._theme_styles = ThemeStyles(self.current_theme)
@@ -309,6 +315,39 @@ class FaultlineApp(App[None]):
         if self._clock is not None:
             self._clock.focus(False)
 
+    # ---- input ------------------------------------------------------------------------------------------------------
+
+    async def on_event(self, event: events.Event) -> None:
+        """Check keys and pastes before a dialog or one of Textual's widgets receives them."""
+        is_new_input = isinstance(event, events.Key | events.Paste) and not event.is_forwarded
+        # On a mode's screen, `Keyboard` checks them later, when it knows whether an earlier key has opened a prompt.
+        if is_new_input and not isinstance(self.screen, ModeScreen):
+            field = self.focused
+            if isinstance(event, events.Key) and (hint := find_layout_hint(event.key, is_typing=self._is_typing)):
+                self.show_toast(hint, bad=True)
+                return
+            if isinstance(event, events.Paste) and isinstance(field, Input):  # it would keep only the first line
+                room = (field.max_length or LINE_CHARS_MAX) - len(field.value)
+                event.text = accept_paste(event.text, room, partial(self.show_toast, bad=True))
+        await super().on_event(event)
+
+    @property
+    def _is_typing(self) -> bool:
+        """Whether the open overlay or dialog has a text field that receives the keys."""
+        if isinstance(self.screen, Overlay):
+            return self.screen.field_room() is not None
+        return isinstance(self.focused, Input)
+
+    def on_paste(self) -> None:
+        """Reject a paste that no screen or widget has taken."""
+        self.show_toast(NO_FIELD, bad=True)
+
+    def on_paste_cut(self) -> None:
+        self.show_toast(CUT_PASTE, bad=True)
+
+    def on_overlay_paste_rejected(self, message: Overlay.PasteRejected) -> None:
+        self.show_toast(message.reason, bad=True)
+
     # ---- messages from screens --------------------------------------------------------------------------------------
 
     def on_mode_screen_key_pressed(self, message: ModeScreen.KeyPressed) -> None:
@@ -375,7 +414,16 @@ class FaultlineApp(App[None]):
         timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
         if has_audience:
             text = redact_paths(text)
+        now_s = time.monotonic()
+        if bad and text == self._last_toast and now_s < self._last_toast_ends_s:
+            return  # a repeated key would fill the screen with copies
+        self._last_toast = text
+        self._last_toast_ends_s = now_s + timeout
         self.notify(make_printable(text), severity="error" if bad else "information", markup=False, timeout=timeout)
+
+    def clear_notifications(self) -> None:
+        self._last_toast = ""
+        super().clear_notifications()
 
     def open(self, name: str, *arguments: object) -> None:
         """Open "help", "menu", "palette", "themes" or a mode's overlay. Its constructor receives `arguments`."""

@@ -103,6 +103,12 @@ class HelpScreen(Overlay):
                 self._set_query(self._query + event.character)
         self.post_message(self.RepaintRequested())
 
+    def field_room(self) -> int | None:
+        return QUERY_CHARS_MAX - len(self._query) if self._is_searching else None
+
+    def insert_text(self, text: str) -> None:
+        self._set_query(self._query + text)
+
     def _set_query(self, query: str) -> None:
         """Set the search query.
 

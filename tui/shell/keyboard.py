@@ -10,7 +10,10 @@ from collections.abc import Callable
 
 from tui.shell import reducer as r
 from tui.shell.controller import Context
+from tui.shell.keyboard_layouts import find_layout_hint
 from tui.shell.keys import rejection_message
+from tui.shell.line_editor import LINE_CHARS_MAX
+from tui.shell.pasting import NO_FIELD, accept_paste
 from tui.shell.prompts import FilterLine
 from tui.state import Prompt
 
@@ -29,7 +32,13 @@ class Keyboard:
         context.create_initial_controllers()
 
     def press(self, key: str, character: str = "") -> bool:
-        """Handle a key, and return whether it was consumed."""
+        """Handle a key, and return whether it was consumed. The key "paste" has the pasted text as its `character`."""
+        if key == "paste":
+            self._paste(character)
+            return True
+        if hint := find_layout_hint(key, is_typing=self._line_prompt is not None):
+            self._reject(hint)
+            return True
         for controller in self._context.created_controllers:
             controller.before_key()
         if (prompt := self._store.ui.prompt) is not None:
@@ -53,7 +62,7 @@ class Keyboard:
         action = self._modes.by_name[name]
         owner = self._modes.action_owner(action)
         if not action.is_allowed(self._store.ui):
-            self._context.dashboard.show_toast(rejection_message(self._store.ui), bad=True)
+            self._reject(rejection_message(self._store.ui))
         elif owner is None:
             self._shell_actions[name]()
         else:
@@ -71,6 +80,21 @@ class Keyboard:
             self._context.dashboard.open("menu", action.removeprefix("menu:"))
         elif action:
             self.run_action(action)
+
+    @property
+    def _line_prompt(self) -> Prompt | None:
+        prompt = self._store.ui.prompt
+        return prompt if prompt is not None and prompt.is_line else None
+
+    def _paste(self, text: str) -> None:
+        prompt = self._line_prompt
+        if prompt is None:
+            self._reject(NO_FIELD)
+        elif line := accept_paste(text, LINE_CHARS_MAX - len(prompt.value), self._reject):
+            self._handle_prompt_key(prompt, "paste", line)
+
+    def _reject(self, message: str) -> None:
+        self._context.dashboard.show_toast(message, bad=True)
 
     def _handle_prompt_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "escape":

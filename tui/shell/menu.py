@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from textual import events
 
-from tui.shell.line_editor import prompt_after_key
+from tui.shell.line_editor import LINE_CHARS_MAX, prompt_after_key
 from tui.shell.mode import View
 from tui.shell.overlays import Overlay
 from tui.shell.painter import Painter
@@ -175,9 +175,11 @@ class MenuScreen(Overlay, PrivateScreen):
             self._edit_query(event.key, event.character or "")
         self.post_message(self.RepaintRequested())
 
-    def on_paste(self, event: events.Paste) -> None:
-        self._edit_query("paste", event.text)
-        self.post_message(self.RepaintRequested())
+    def field_room(self) -> int:
+        return LINE_CHARS_MAX - len(self._query)
+
+    def insert_text(self, text: str) -> None:
+        self._edit_query("paste", text)
 
     def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
         self._move_selection(-message.lines)

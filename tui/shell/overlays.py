@@ -20,6 +20,7 @@ from textual.widgets import Button, Input, Static
 
 from tui.shell.mode import View
 from tui.shell.painter import Painter
+from tui.shell.pasting import NO_FIELD, accept_paste
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
@@ -62,6 +63,13 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         def __init__(self, text: str) -> None:
             super().__init__()
             self.text = text
+
+    class PasteRejected(Message):
+        """A paste was not inserted. `reason` is the message for the user."""
+
+        def __init__(self, reason: str) -> None:
+            super().__init__()
+            self.reason = reason
 
     def __init__(self, theme_styles: ThemeStyles, painter: Painter) -> None:
         super().__init__()
@@ -148,6 +156,26 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             self.dismiss()  # the key may open a prompt on the screen below
             self.app.post_message(ModeScreen.KeyPressed(event.key, event.character or ""))
 
+    def on_paste(self, event: events.Paste) -> None:
+        event.stop()
+        room = self.field_room()
+        if room is None:
+            self._reject_paste(NO_FIELD)
+        elif line := accept_paste(event.text, room, self._reject_paste):
+            self.insert_text(line)
+            self.post_message(self.RepaintRequested())
+
+    def _reject_paste(self, reason: str) -> None:
+        self.post_message(self.PasteRejected(reason))
+
+    def field_room(self) -> int | None:
+        """Return how many more characters the overlay's text field takes, or None if it has no open field."""
+        return None
+
+    def insert_text(self, text: str) -> None:
+        """Add `text` to the open text field."""
+        raise NotImplementedError
+
     def closing_keys(self) -> tuple[str, ...]:
         """Return further keys that close the overlay, usually the one that opened it."""
         return ()
@@ -170,7 +198,10 @@ def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.KeyPressed) -> boo
     """
     if not isinstance(top, Overlay):
         return False
-    top.call_later(top.on_key, events.Key(pressed.key, pressed.character or None))
+    if pressed.key == "paste":
+        top.call_later(top.on_paste, events.Paste(pressed.character))
+    else:
+        top.call_later(top.on_key, events.Key(pressed.key, pressed.character or None))
     return True
 
 

@@ -271,6 +271,7 @@ class ModeScreen(CompleteFrames):
             )
 
     def on_paste(self, event: events.Paste) -> None:
+        event.stop()
         self.post_message(self.KeyPressed("paste", event.text))
 
 

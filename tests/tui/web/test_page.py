@@ -129,7 +129,9 @@ async def test_interactive_page_sends_input_and_downloads(browser: Browser) -> N
                 document.dispatchEvent(new ClipboardEvent("paste", { clipboardData }));
             }"""
         )
-        assert await screen.next_input() == ("paste", "🙂" * 2_000)
+        assert await screen.next_input() == ("paste", " " + "🙂" * 1_999)
+        await page.keyboard.insert_text("red\theal")  # as from the clipboard of an on-screen keyboard
+        assert await screen.next_input() == ("paste", "red\theal")
         await page.get_by_text("line 12").click(position={"x": 2, "y": 5})
         assert await screen.next_input() == ("click", 0, 12, 1)
         await page.mouse.wheel(0, 110)

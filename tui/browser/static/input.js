@@ -25,6 +25,7 @@ const NON_LATIN_CHARACTER = /^(?!\p{Script=Latin})[\p{L}\p{M}]$/u;
 const COMPOSITION_KEY_CODE = 229;
 const CONTROL_CHARACTERS = /[\x00-\x1f\x7f-\x9f]/g;
 const CONTROL_CHARACTERS_IN_PASTE = /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]/g;
+const RARE_LINE_BREAKS = /[\v\f\x1c-\x1e\x85]/g;
 const LONE_SURROGATES = /\p{Surrogate}/gu;
 
 const clamp = (value, { min, max }) => Math.min(max, Math.max(min, value));
@@ -48,7 +49,7 @@ export class Input {
     const viewport = document.getElementById("viewport");
     document.addEventListener("keydown", (event) => this.#onKeyDown(event));
     document.addEventListener("paste", (event) => this.#onPaste(event));
-    this.#keyboard.addEventListener("input", (event) => event.isComposing || this.#sendTypedText());
+    this.#keyboard.addEventListener("input", (event) => event.isComposing || this.#sendTypedText(event.inputType));
     this.#keyboard.addEventListener("compositionend", () => this.#sendTypedText());
     viewport.addEventListener("mousedown", (event) => confineSelection(this.#isEnabled ? event.target : null));
     document.addEventListener("copy", copyPaneText);
@@ -107,18 +108,29 @@ export class Input {
     }
   }
 
-  #sendTypedText() {
-    const text = this.#keyboard.value.replace(CONTROL_CHARACTERS, "");
+  #sendTypedText(inputType = "") {
+    const inserted = this.#keyboard.value;
     this.#keyboard.value = "";
+    const text = inserted.replace(CONTROL_CHARACTERS, "");
+    // Dropped text and the clipboard of an on-screen keyboard arrive without a paste event.
+    const hasSeparators = text !== "" && text !== inserted;
+    if (hasSeparators || text.length > TEXT_CHARS_MAX || /^insertFrom(Paste|Drop|Yank)/.test(inputType)) {
+      this.#sendPaste(inserted);
+      return;
+    }
     const latin = text === this.#lastKey?.key ? latinCharacter(this.#lastKey) : "";
     if (latin) this.#send({ type: "text", text, latin });
-    else if (text.length > TEXT_CHARS_MAX) this.#send({ type: "paste", text: truncate(text, PASTE_CHARS_MAX) });
     else if (text) this.#send({ type: "text", text: truncate(text, TEXT_CHARS_MAX) });
   }
 
   #onPaste(event) {
     event.preventDefault();
-    const text = event.clipboardData.getData("text/plain").replace(CONTROL_CHARACTERS_IN_PASTE, "");
+    this.#sendPaste(event.clipboardData.getData("text/plain"));
+  }
+
+  #sendPaste(pasted) {
+    const text = pasted.replace(RARE_LINE_BREAKS, "\n").replace(CONTROL_CHARACTERS_IN_PASTE, " ");
+    // Truncated text is still too long for any prompt, so the console rejects it with a message.
     if (text) this.#send({ type: "paste", text: truncate(text, PASTE_CHARS_MAX) });
   }
 

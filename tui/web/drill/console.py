@@ -31,7 +31,6 @@ from tui.shell import reducer as r
 from tui.shell.controller import Click, Context
 from tui.shell.footer import action_at
 from tui.shell.keyboard import Keyboard
-from tui.shell.line_editor import LINE_CHARS_MAX
 from tui.shell.mode_set import ModeSet
 from tui.shell.store import Store
 from tui.state import Row, UiState
@@ -136,10 +135,8 @@ class BrowserConsole:
         self._end_input()
 
     def paste(self, text: str) -> None:
-        """Type as much of `text` as fits into the open prompt, as one line. Without a prompt, do nothing."""
-        self.sync()
-        if (prompt := self.store.ui.prompt) is not None:
-            self.press("paste", " ".join(text.split())[: max(0, LINE_CHARS_MAX - len(prompt.value))])
+        """Insert `text` into the open prompt, or show why that is not possible."""
+        self.press("paste", text)
 
     def click(self, column: int, line: int) -> None:
         """Handle a click: in the footer, run the action of the clicked key; elsewhere, select what was clicked."""

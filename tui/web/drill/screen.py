@@ -92,9 +92,10 @@ class Screen:
             room = height - len(status)
             rows = _pad(self.painter.rows("narrator", view, ui, width, room), room)
             rows += _pad([] if ui.mode_state(TeamState).overlay else status, len(status))
-            if toast:
-                lines = wrap_to_rows(toast[0][0], width - 2, toast[0][1], " ", lines_max=height)
-                rows[-len(lines) :] = lines
+        if toast:
+            lines_max = height if ui.prompt is None else height - 1  # the prompt's own line stays visible
+            lines = wrap_to_rows(toast[0][0], width - 2, toast[0][1], " ", lines_max=lines_max)
+            rows[-len(lines) :] = lines
         return [make_row_printable(row) for row in (*rows, *key_rows(self._modes, ui, width))]
 
     def render_overlay(self, view: TeamView, ui: UiState, width: int) -> list[Row]:

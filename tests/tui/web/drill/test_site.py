@@ -251,14 +251,16 @@ async def test_pinning_reads_no_files_and_searches_no_batches(drill: SteppedDril
     assert [*drill.shared.view.pins] == ["1:ledger/payd:1"]
 
 
-async def test_long_paste_fills_the_prompt(drill: SteppedDrill) -> None:
+async def test_paste_is_inserted_in_full_or_rejected(drill: SteppedDrill) -> None:
     await drill.run_to_page()
     async with join(drill, ANN) as ann:
         await ann.send("text", text="/ab")
-        await ann.send("paste", text="c\nd" + "x" * LINE_CHARS_MAX)
-        await ann.wait_for_text("xxxx")
-        await ann.send("key", key="home")
-        await ann.wait_for_text("/abc dxx")
+        await ann.send("paste", text="c\nd")
+        await ann.wait_for_text("one line at a time")
+        await ann.send("paste", text="x" * LINE_CHARS_MAX)
+        await ann.wait_for_text("too long")
+        await ann.send("paste", text="c\td")
+        await ann.wait_for_text("/abc d")
 
 
 async def test_team_sees_who_paused(drill: SteppedDrill) -> None:

@@ -84,9 +84,7 @@ def nodes_in_display_order(view: ClusterView, ui: UiState) -> list[NodeId]:
     state = ui.mode_state(LabState)
     all_nodes = sorted_by_number(view.nodes)
     matching = [
-        node
-        for node in all_nodes
-        if ui.filter in node or any(ui.filter in word for word in _searchable_words(view, node))
+        node for node in all_nodes if any(ui.filter.strip() in word for word in (node, *_searchable_words(view, node)))
     ] or all_nodes
     if state.order == "commit":
         return sorted(matching, key=lambda node: -_commit_index(view.nodes[node]))
