@@ -39,14 +39,19 @@ class Terminal:
 
     # ---- input --------------------------------------------------------------------------------------------------
 
-    def start(self, *arguments: str, redirected: str = "", alone: bool = False, **environment: str) -> None:
+    def start(
+        self, *arguments: str, redirected: str = "", alone: bool = False, wrapped: bool = False, **environment: str
+    ) -> None:
         """Start faultline with its run directories below `place`.
 
-        `redirected` is a shell redirection. With `alone`, faultline replaces the shell.
+        `redirected` is a shell redirection. With `alone`, faultline replaces the shell. With `wrapped`, its parent is
+        a shell script.
         """
         settings = {"PYTHONPATH": str(ROOT), "XDG_RUNTIME_DIR": str(self._place), **environment}
         words = ["env", "-u", "NO_COLOR", *(f"{name}={value}" for name, value in settings.items())]
         words += [sys.executable, "-P", "-m", "tui", *arguments]
+        if wrapped:
+            words = ["sh", "-c", '"$@"; echo wrapper ended $?', "sh", *words]
         self.type_line(f"clear; {'exec ' * alone}{shlex.join(words)} {redirected}; echo over $?")
 
     def type_line(self, line: str) -> None:
@@ -56,6 +61,14 @@ class Terminal:
     def press(self, *keys: str) -> None:
         """Send keys, given by their tmux names."""
         self._call("send-keys", *keys)
+
+    def send_bytes(self, data: bytes) -> None:
+        """Send `data` unchanged, as if the terminal had produced it."""
+        self._call("send-keys", "-H", *data.hex(" ").split())
+
+    def paste(self, text: str) -> None:
+        self._call("set-buffer", "--", text)
+        self._call("paste-buffer", "-p")
 
     def resize(self, columns: int, rows: int) -> None:
         self._call("resize-window", "-x", str(columns), "-y", str(rows))
@@ -91,15 +104,20 @@ class Terminal:
     def wait_for_exit(self) -> str:
         """Wait for faultline to exit, assert that it restored the terminal modes, and return the screen text."""
         text = self.until(r"over \d+")
+        self.assert_restored()
+        return text
+
+    def assert_restored(self) -> None:
+        """Assert that the shell accepts commands, and that the terminal has its original modes."""
         modes = self._call(
             "display-message", "-p", "alternate #{alternate_on} cursor #{cursor_flag} mouse #{mouse_any_flag}"
         )
         assert modes.strip() == "alternate 0 cursor 1 mouse 0"
         after = self._place / "after"
+        after.unlink(missing_ok=True)
         self.type_line(f"stty -g > {after}.part && mv {after}.part {after}")
         self.wait_for(after.exists)
         assert after.read_text() == self._stty.read_text()
-        return text
 
     # ---- processes ----------------------------------------------------------------------------------------------
 
