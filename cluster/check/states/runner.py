@@ -32,8 +32,10 @@ _PREFIX: Final = r"\ufeff?(?:(?:[^\t]+\t[^\t]+\t)?\d[\d:.,/TZ+-]+ |\[[^\]]*\] |[
 _ANNOUNCEMENT: Final = re.compile(r"=== (RUN|PAUSE|CONT|NAME) +(\S+)")
 _RESULT: Final = re.compile(r"--- (PASS|FAIL|SKIP): (\S+)(?: \((\d{1,9}(?:\.\d+)?) ?s)?")
 _COURSE_RESULT: Final = "... Passed --"
+# A package's last line. Copying it from a terminal turns its tabs into spaces, up to column 8.
 _SUMMARY: Final = re.compile(
-    r"^(ok|FAIL) *\t(\S*)|\b(ok|FAIL)(?: *\t| {2,})(\S+)\s+(?:\d+\.\d+s|\(cached\)|\[\w+ failed\])"
+    r"^(ok|FAIL) *\t(\S*)"
+    r"|\b(ok(?=  \t| {6}\S)|FAIL(?=\t| {4}\S))\s+(\S+)\s+(?:\d+\.\d+s|\(cached\)|\[\w+ failed\])"
 )
 _MESSAGE: Final = re.compile(rf"{_PREFIX}(?: +[\w.-]+\.go:\d+: |Fatal: )(.+)")
 _CERTAIN_FAILURE: Final = re.compile(r"^panic: .*|^WARNING: DATA RACE")

@@ -40,6 +40,7 @@ _LAST_PERIOD_US: Final[Micros] = 10 * SECOND  # 6.5840's tester waits this long 
 _MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}" (in Go, Instance).'
 _MARK_TESTS: Final = f'If a new test began there, name each cluster in "{TEST_FIELD}", or give `go test` the option -v.'
 _MARK_CLUSTERS: Final = f'If a new cluster began there, give each a name of its own in "{TEST_FIELD}".'
+_LOST_STATE: Final = "A restart lost state, so a persist may be missing."
 # A log does not show the responses, and some programs store the candidate before they compare the logs.
 _REJECTED_VOTE: Final = "If the node rejected that request, it should not have stored the vote."
 
@@ -185,6 +186,8 @@ class Journal:
         context = {line.at_us: line for line in (*elections, *votes, *restarts, *chain(*losses))}
         lines = [line for line in context.values() if line.at_us not in stated or line.kind == "repair"]
         remark = self._advise_on_reset(violation)
+        if any(loss.restart.nodes[0] in cited for loss in losses):
+            remark = f"{_LOST_STATE} {remark}".strip()
         if violation.check_name == ElectionRestriction.name and first == last:  # the proof has no election
             remark = _REJECTED_VOTE
         return self._display(replace(proof, lines=(*lines, *proof.lines), remark=remark))
@@ -236,7 +239,7 @@ class Journal:
         return self.story or (self.describe_loss() if self.losses and not self.failure else self.describe_end())
 
     def describe_loss(self) -> FailureStory:
-        return self._display(FailureStory("", "A restart lost state, so a persist may be missing.", self.losses[0]))
+        return self._display(FailureStory("", _LOST_STATE, self.losses[0]))
 
     def describe_end(self) -> FailureStory:
         """Say who led and what was committed at the end of the test, and show each node's last state."""

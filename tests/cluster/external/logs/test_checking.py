@@ -85,6 +85,7 @@ CLUSTERS = {
     ),
     "killed before a subtest": (PASS, 2, [run("T"), election(), KILLS, run("T/a"), election(life=2)]),
     "killed in a subtest": (UNKNOWN, 2, [run("T"), election(), run("T/a"), KILLS, election(life=2)]),
+    "output like a summary": (PASS, 1, [run("T"), election(), "ok  took 0.5s", "FAIL  after 1.5s", state(2, term=1)]),
     "cluster in each subtest": (PASS, 2, [run("T", "T/a"), election(), run("T/b"), election(2, life=2)]),
     "the same without instances": (PASS, 2, [run("T", "T/a"), election(life=0), run("T/b"), election(2, life=0)]),
     "instances repeat": (PASS, 2, [run("T"), election(), run("U"), election(2)]),
