@@ -39,6 +39,7 @@ ALLOWED = {
     "parses the output or the errors of other software": (
         "cluster/backends/",
         "cluster/check/states/runner.py",
+        "tui/terminal/input_parser.py",
         "cluster/external/sim/runtimes/native/gdb.py: Program received signal SIGTRAP",
         "cluster/check/formats/json_decoder.py",
         "cluster/text/documents.py",
