@@ -113,6 +113,8 @@ class ElectionRestriction(Monitor):
 
     def _on_step(self, step: Step) -> Violation | None:
         self._record_commits(step)
+        if step.before_restart:  # it may have lost unsynced entries, and can then vote with a shorter log
+            self._unjudged.pop(step.after.node, None)
         if step.after.led_term not in (None, step.before.led_term):
             return self._check_winner(step)
         voter = step.after

@@ -237,6 +237,18 @@ def test_repeated_vote_is_blamed_only_if_the_winner_needed_it(other_vote, expect
     assert decide(read(election(log=[]), lines)) == expected
 
 
+def test_repeated_vote_is_not_blamed_after_a_restart_with_a_shorter_log():
+    lines = [
+        state(1, "follower", 1, 0, log=[1]),
+        state(0, "candidate", 2, 0),
+        state(1, "follower", 2, 0),
+        state(1, "follower", 2, life=2, log=[]),
+        state(1, "follower", 2, 0, life=2),
+        state(0, "leader", 2, 0),
+    ]
+    assert read(election(log=[]), lines).violated_count == 0
+
+
 def test_leader_with_an_older_entry_at_a_committed_index_is_found_without_instances():
     report = read(
         list_divergence(life=0),
