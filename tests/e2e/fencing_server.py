@@ -46,13 +46,15 @@ def serve(port, defect, step_s):
         recover(defect, step_s)
     data = dict(map(json.loads, log.read_text().splitlines())) if log.exists() else {}
     sockets = [socket.create_server(("127.0.0.1", port))]
+    renewed = time.monotonic()
     while True:
-        renewed = time.monotonic()
         readable = select.select(sockets, [], [], 0.1)[0]
-        if not defect and time.monotonic() - renewed > 1 and not Path("fenced").exists():
+        now = time.monotonic()
+        if not defect and now - renewed > 1 and not Path("fenced").exists():
             Path("fenced").touch()
             sys.stderr.write("lease expired; exiting\n")
             return
+        renewed = now  # so that a pause during a request counts too
         for each in readable:
             if each is sockets[0]:
                 sockets.append(each.accept()[0])
