@@ -50,7 +50,7 @@ ALLOWED = {
         "cluster/processes/exits.py: oom_kill ",
         "cluster/processes/limits.py",
         "cluster/server_file/passwords.py",
-        "cluster/external/lab/crash_logs.py",
+        "cluster/external/programs/crash_logs.py",
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
         "cluster/text/stderr_errors.py",
         "cluster/text/dead_threads.py",

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT, without_port
-from cluster.external.lab.idle_faults import CLIENT_ADVICE, suggest_client_fault
-from cluster.external.lab.missed_clients import MissedClients
+from cluster.external.checking.idle_faults import CLIENT_ADVICE, suggest_client_fault
+from cluster.external.checking.missed_clients import MissedClients
 from cluster.telemetry.events import Event, FaultBegan, FaultPlanChanged
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.traffic import InterceptionChanged, TrafficCounted

@@ -94,7 +94,7 @@ class LabOptions:
 
     def _build_program_spec(self, program: str | Sequence[str]) -> LabSpec:
         from cluster.check.workloads.consistency import parse_consistency
-        from cluster.external.lab import options
+        from cluster.external.programs import options
         from cluster.external.workloads import WORKLOADS
 
         self._reject_other_options(
@@ -130,7 +130,7 @@ class LabOptions:
         )
 
     def _build_server_spec(self, source: str | Sequence[str]) -> LabSpec:
-        from cluster.external.lab.options import user_python_path
+        from cluster.external.programs.options import user_python_path
         from cluster.external.server_spec import build_server_spec
 
         self._reject_other_options(

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from cluster.check.workloads.consistency import parse_consistency
 from cluster.commands.script import ScriptLine
 from cluster.core.types import NODES_MAX, SECOND, NodeId
-from cluster.external.lab.options import parse_clients, parse_nodes
+from cluster.external.programs.options import parse_clients, parse_nodes
 from cluster.external.server_spec import count_default_clients
 from cluster.external.sim.plan import SweepPlan, build_plan
 from cluster.external.sim.repros.repro import Program

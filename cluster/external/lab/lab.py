@@ -18,26 +18,26 @@ from msgspec.structs import replace
 from cluster.clock.monotonic import now_us
 from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.actions import ActionLab
+from cluster.external.checking.checkers import UserNodeCheckers
+from cluster.external.checking.drivers import SETTLE_US, describe_unfinished
+from cluster.external.checking.exit_policy import RESTART_DELAY_US
+from cluster.external.checking.partition_tracker import NEMESIS
 from cluster.external.lab.aimed_faults import AimedFaults
-from cluster.external.lab.checkers import UserNodeCheckers
-from cluster.external.lab.crash_logs import (
+from cluster.external.lab.disk_faults import DiskExits
+from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
+from cluster.external.lab.live_actions import LiveActions
+from cluster.external.lab.router_link import RouterLink
+from cluster.external.nemesis import Nemesis
+from cluster.external.programs.crash_logs import (
     explain_startup_error,
     find_error,
     read_last_lines,
     select_last_words,
     trace_error,
 )
-from cluster.external.lab.disk_faults import DiskExits
-from cluster.external.lab.drivers import SETTLE_US, describe_unfinished
-from cluster.external.lab.exit_policy import RESTART_DELAY_US
-from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
-from cluster.external.lab.live_actions import LiveActions
-from cluster.external.lab.partition_tracker import NEMESIS
-from cluster.external.lab.router_link import RouterLink
-from cluster.external.lab.target import Program
-from cluster.external.nemesis import Nemesis
+from cluster.external.programs.target import Program
 from cluster.external.protocol import control
+from cluster.external.servers.actions import ActionLab
 from cluster.external.targets import kind_of
 from cluster.processes.limits import describe_full_disk
 from cluster.processes.owner import ProcessOwner

@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import NodeId
-from cluster.external.lab.target import describe_target, find_volumes
+from cluster.external.programs.target import describe_target, find_volumes
 from cluster.external.protocol.control import LaunchSpec, RouterSpec
 from cluster.external.router.launcher import empty_directory
 from cluster.supervisor.fleet import Launch

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 
 from cluster.clock.lab_clock import LabClock
 from cluster.core.types import Micros, NodeId
-from cluster.external.lab.actions import ActionLab, ActionRunner
 from cluster.external.lab.launcher import UserNodeLauncher
-from cluster.external.lab.target import action_process_name
+from cluster.external.programs.target import action_process_name
 from cluster.external.router.launcher import EXIT_CANNOT_EXECUTE
+from cluster.external.servers.actions import ActionLab, ActionRunner
 from cluster.processes.exits import TAIL_BYTES, log_size, read_log_tail
 from cluster.processes.zygote import Exited, Refused
 from cluster.server_file.model import Server

@@ -14,8 +14,8 @@ from cluster.commands.script import ScriptLine, parse_script_lines, reject_bad_l
 from cluster.commands.verbs import can_simulate, display_command, user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.options import parse_nodes
 from cluster.external.maelstrom.ordering import check_ordered_script
+from cluster.external.programs.options import parse_nodes
 from cluster.external.targets import NO_ROLE_PROBE, kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.external.workloads.topology import TOPOLOGIES

@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from cluster.commands.normalization import match_name
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.external.lab.options import user_python_path
+from cluster.external.programs.options import user_python_path
 from cluster.external.server_spec import build_server_spec
 from cluster.external.workloads import WORKLOADS
 from cluster.server_file.errors import ServerFileError

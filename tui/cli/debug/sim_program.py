@@ -16,7 +16,7 @@ from cluster.causes.own.diagnosis import HANG
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND
-from cluster.external.lab.options import parse_clients, parse_nodes
+from cluster.external.programs.options import parse_clients, parse_nodes
 from cluster.external.sim.driver import record_into
 from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
-from cluster.external.lab.options import parse_clients, parse_leader, resolve_command, user_python_path
+from cluster.external.programs.options import parse_clients, parse_leader, resolve_command, user_python_path
 from cluster.external.targets import kind_of
 from cluster.server_file.addresses import PORT_MAX
 from cluster.server_file.arguments import is_address

@@ -19,8 +19,8 @@ import click
 from cluster.commands.quantities import parse_duration, parse_number
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.external.lab.options import PYTHON_NAME, parse_nodes
 from cluster.external.nemesis import check_kinds
+from cluster.external.programs.options import PYTHON_NAME, parse_nodes
 from cluster.external.targets import MESSAGE_NODES
 from cluster.text.input_files import read_text
 from tui.cli.completers import complete

@@ -21,7 +21,7 @@ from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros, NodeId
-from cluster.external.lab.options import PYTHON_NAME
+from cluster.external.programs.options import PYTHON_NAME
 from cluster.external.sim.debugger.native import NativeDebugger, PlaceNotReached
 from cluster.external.sim.debugger.python_prompt import run_pdb
 from cluster.external.sim.debugger.source import Console, RerunEnded

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple, TypeGuard
 from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.external.lab.checkers import NO_CRASHES, PROTOCOL
+from cluster.external.checking.checkers import NO_CRASHES, PROTOCOL
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
 from cluster.telemetry.observed import Delivered, Emitted, Noted, StateObserved
 from cluster.telemetry.reported_state import StateViolated

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId
-from cluster.external.lab.crash_logs import build_exit, explain_startup_error, find_error
 from cluster.external.maelstrom.engine import Engine
 from cluster.external.maelstrom.initialization import PipeState
+from cluster.external.programs.crash_logs import build_exit, explain_startup_error, find_error
 from cluster.external.protocol.message import LINE_BYTES_MAX
 from cluster.external.protocol.outbox import Clock
 from cluster.external.sim.disk.machine import CrashReporter, Machine

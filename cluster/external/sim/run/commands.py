@@ -21,8 +21,8 @@ from cluster.commands.script import ScriptLine
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.checkers import UserNodeCheckers
-from cluster.external.lab.partition_tracker import NEMESIS
+from cluster.external.checking.checkers import UserNodeCheckers
+from cluster.external.checking.partition_tracker import NEMESIS
 from cluster.external.protocol.control import Response, RunCommand
 from cluster.external.protocol.outbox import Clock
 from cluster.external.sim.disk.machine import CRASH_AIMS, CrashAim

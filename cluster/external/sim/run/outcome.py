@@ -14,7 +14,7 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.external.lab.recovery import RECOVERY_MAX_US
+from cluster.external.checking.recovery import RECOVERY_MAX_US
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall

@@ -28,9 +28,9 @@ from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.lab.checkers import AVAILABILITY, NO_CRASHES, PROTOCOL, RECOVERY, UserNodeCheckers
-from cluster.external.lab.final_result import FinalResult
-from cluster.external.lab.revisions import RevisionCheck
+from cluster.external.checking.checkers import AVAILABILITY, NO_CRASHES, PROTOCOL, RECOVERY, UserNodeCheckers
+from cluster.external.checking.final_result import FinalResult
+from cluster.external.checking.revisions import RevisionCheck
 from cluster.external.protocol import control
 from cluster.external.protocol.outbox import Clock
 from cluster.external.router.invariant_files import load_invariants

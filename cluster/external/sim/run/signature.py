@@ -10,8 +10,8 @@ import msgspec
 
 from cluster.commands import display_command, model
 from cluster.commands.script import ScriptLine
-from cluster.external.lab.checkers import NO_CRASHES
-from cluster.external.lab.durability import DurabilityCheck
+from cluster.external.checking.checkers import NO_CRASHES
+from cluster.external.checking.durability import DurabilityCheck
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome, name_crash
 from cluster.telemetry.script.schedule import executed_command
 from cluster.text.phrases import join_words, pluralize

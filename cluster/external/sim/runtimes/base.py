@@ -12,7 +12,7 @@ from typing import ClassVar, Final, Literal
 
 import msgspec
 
-from cluster.external.lab.options import PYTHON_NAME, user_python_path
+from cluster.external.programs.options import PYTHON_NAME, user_python_path
 from cluster.external.sim.disk.model import FILE_BYTES_MAX
 from cluster.external.sim.runtimes.children import ForkServer
 from cluster.processes.exits import describe_exit, signal_name

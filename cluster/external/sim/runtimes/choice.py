@@ -14,7 +14,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from cluster.external.lab.options import PYTHON_NAME, add_interpreter, resolve_command
+from cluster.external.programs.options import PYTHON_NAME, add_interpreter, resolve_command
 from cluster.external.sim.runtimes import go, interpreters
 from cluster.external.sim.runtimes.base import USE_OWN, Runtime
 from cluster.external.sim.runtimes.native.build import explain_unavailable

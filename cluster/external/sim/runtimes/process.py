@@ -29,8 +29,8 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import NODES_MAX, Micros
-from cluster.external.lab.crash_logs import DUMP_LINES_MAX
-from cluster.external.lab.options import advise_on_typescript
+from cluster.external.programs.crash_logs import DUMP_LINES_MAX
+from cluster.external.programs.options import advise_on_typescript
 from cluster.external.sim.disk.file_times import stamp, stamp_changes
 from cluster.external.sim.disk.machine import Machine
 from cluster.external.sim.runtimes.base import USE_NATIVE, USE_OWN, Runtime

@@ -24,7 +24,7 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
 from cluster.commands.script import ScriptLine
-from cluster.external.lab.checkers import NO_CRASHES, RECOVERY
+from cluster.external.checking.checkers import NO_CRASHES, RECOVERY
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.run.signature import Signature, list_needs, sign

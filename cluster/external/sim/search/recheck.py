@@ -13,7 +13,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from cluster.commands.model import Action
-from cluster.external.lab.checkers import NO_CRASHES
+from cluster.external.checking.checkers import NO_CRASHES
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.repros.repro import Program, ProgramRepro, check_replay, explain_difference
 from cluster.external.sim.run.outcome import MISSED_POINT_NOTE, ProgramOutcome, name_crash

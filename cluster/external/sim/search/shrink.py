@@ -35,8 +35,8 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros
-from cluster.external.lab.checkers import NO_CRASHES, RECOVERY
-from cluster.external.lab.durability import DurabilityCheck
+from cluster.external.checking.checkers import NO_CRASHES, RECOVERY
+from cluster.external.checking.durability import DurabilityCheck
 from cluster.external.sim.messages.loops import LOOP
 from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from cluster.causes.own.failure_story.builder import build_failure_story, rank_check
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.own.failure_story.records import StoryRecords
-from cluster.external.lab.checkers import NO_CRASHES
+from cluster.external.checking.checkers import NO_CRASHES
 from cluster.external.sim.search.totals import FailureGroup
 
 

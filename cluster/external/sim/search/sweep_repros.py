@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from cluster.causes.own.diagnosis import HANG, VACUOUS, Diagnosis
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
-from cluster.external.lab.checkers import NO_CRASHES
+from cluster.external.checking.checkers import NO_CRASHES
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import Program, ProgramRepro

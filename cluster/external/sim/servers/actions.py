@@ -10,8 +10,8 @@ from pathlib import Path
 
 from cluster.commands import model
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.lab.actions import ActionLab, ActionRunner
-from cluster.external.lab.target import action_process_name
+from cluster.external.programs.target import action_process_name
+from cluster.external.servers.actions import ActionLab, ActionRunner
 from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.run.reach import ReachCounter
 from cluster.external.sim.runtimes.native.settings import HOST_FILES, choose_pid

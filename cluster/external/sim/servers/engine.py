@@ -19,7 +19,7 @@ from cluster.commands.targets import CLIENT
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.external.clients.generator import Generator
-from cluster.external.lab.crash_logs import trace_error
+from cluster.external.programs.crash_logs import trace_error
 from cluster.external.protocol import control
 from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers.cluster import ServerCluster

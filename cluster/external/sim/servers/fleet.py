@@ -13,8 +13,8 @@ from typing import Final
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.crash_logs import build_exit, explain_startup_error, trace_error
-from cluster.external.lab.exit_policy import RESTART_DELAY_US, ExitPolicy
+from cluster.external.checking.exit_policy import RESTART_DELAY_US, ExitPolicy
+from cluster.external.programs.crash_logs import build_exit, explain_startup_error, trace_error
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.router.launcher import create_files, empty_directory, prepare_cwd
 from cluster.external.sim.disk.machine import CrashReporter, Machine, list_first

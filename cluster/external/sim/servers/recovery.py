@@ -20,7 +20,7 @@ from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.recovery import RECOVERY_MAX_US
+from cluster.external.checking.recovery import RECOVERY_MAX_US
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.workloads.base import Client, Operation
 from cluster.external.workloads.lin_kv import build_read, parse_key_or_value

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.lab.idle_faults import IdleFaults
+from cluster.external.checking.idle_faults import IdleFaults
 from cluster.external.protocol.outbox import Clock
 from cluster.external.proxy.requests import RequestLog, RequestReader, Write, describe_miss
 from cluster.external.sim.run.commands import AimedFault, CommandRunner

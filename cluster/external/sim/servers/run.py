@@ -14,11 +14,11 @@ from msgspec.structs import replace
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId, Role
-from cluster.external.lab.actions import ActionLab
-from cluster.external.lab.checkers import RECOVERY
-from cluster.external.lab.drivers import SETTLE_US, describe_unfinished
-from cluster.external.lab.target import action_process_name
+from cluster.external.checking.checkers import RECOVERY
+from cluster.external.checking.drivers import SETTLE_US, describe_unfinished
+from cluster.external.programs.target import action_process_name
 from cluster.external.protocol import control
+from cluster.external.servers.actions import ActionLab
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import DEAD_THREAD_NOTE, Extension, PrecheckFailed, ProgramOutcome, RunStopped
 from cluster.external.sim.run.phases import Run

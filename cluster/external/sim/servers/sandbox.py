@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from cluster.external.lab.target import describe_server
+from cluster.external.programs.target import describe_server
 from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS
 from cluster.processes.environment import server_environment

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from cluster.core.types import SECOND, Role
-from cluster.external.lab.checkers import SUCCESSES_MIN
+from cluster.external.checking.checkers import SUCCESSES_MIN
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.pacing import Pacer

@@ -13,7 +13,7 @@ from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.own import evidence
 from cluster.causes.own.run import ObservedRun
 from cluster.core.types import MS, SECOND
-from cluster.external.lab.history_checks import create_history_check
+from cluster.external.checking.history_checks import create_history_check
 from cluster.external.maelstrom import message_log
 from cluster.external.workloads import WORKLOADS
 from cluster.telemetry import events as e

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND
+from cluster.external.checking.history_checks import create_history_check
 from cluster.external.clients.requests import LATE_RESPONSE_WINDOW_US
-from cluster.external.lab.history_checks import create_history_check
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.workloads import WORKLOADS
 from cluster.telemetry.events import NodeReady

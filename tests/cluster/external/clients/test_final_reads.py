@@ -7,7 +7,7 @@ import json
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.external.lab.history_checks import create_history_check
+from cluster.external.checking.history_checks import create_history_check
 from cluster.external.workloads.base import Workload
 from tests.cluster.external.maelstrom.harness import Harness, acknowledge_setup, reply
 from tests.cluster.external.router.tiny_node import Node

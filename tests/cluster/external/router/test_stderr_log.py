@@ -9,7 +9,7 @@ import pytest
 from cluster.external.protocol.outbox import Clock, Outbox
 from cluster.external.router import stderr_log
 from cluster.telemetry.user_node_report import list_warnings
-from tests.cluster.external.lab.test_checkers import Run
+from tests.cluster.external.checking.test_checkers import Run
 
 
 @pytest.fixture

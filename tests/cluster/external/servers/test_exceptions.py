@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from cluster.external.lab.crash_logs import explain_startup_error, trace_error
+from cluster.external.programs.crash_logs import explain_startup_error, trace_error
 from cluster.external.servers.exceptions import LoggedExceptions
 from cluster.server_file.model import Server
 from tests.programs import needs

@@ -5,7 +5,7 @@ from __future__ import annotations
 import signal
 from collections.abc import Mapping, Sequence
 
-from cluster.external.lab.crash_logs import find_error
+from cluster.external.programs.crash_logs import find_error
 from cluster.external.sim.runtimes.base import USE_OWN, USE_SERVER_FILE, Runtime, StackRequest
 from cluster.external.sim.runtimes.children import list_tree
 from cluster.external.sim.runtimes.native.build import find_build

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from cluster.external.lab.options import user_python_path
+from cluster.external.programs.options import user_python_path
 from cluster.external.sim.disk.file_table import FileTable
 from cluster.sim.rng import SeededRng
 

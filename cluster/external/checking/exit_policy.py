@@ -8,7 +8,7 @@ from typing import Final
 
 from cluster.clock.lab_clock import LabClock
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.crash_logs import ends_with_stack_trace
+from cluster.external.programs.crash_logs import ends_with_stack_trace
 from cluster.server_file.model import Server
 from cluster.telemetry.events import UnexpectedExit
 from cluster.text.phrases import format_count

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.external.lab.checkers import SUCCESSES_MIN
+from cluster.external.checking.checkers import SUCCESSES_MIN
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.events import FaultEnded
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
-from tests.cluster.external.lab.test_checkers import Run
+from tests.cluster.external.checking.test_checkers import Run
 
 FILE = ServerFile(
     path="db.toml", servers=tuple(Server(node=f"n{n}", name=f"db{n}", group="db", command=("db",)) for n in (1, 2))

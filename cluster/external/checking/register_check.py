@@ -16,7 +16,7 @@ from cluster.check.register.bounds import Bounds
 from cluster.check.register.refusals import UnexplainedRefusal, find_unexplained_refusals
 from cluster.check.register.witness import Witness, WitnessOperation, build_witness
 from cluster.check.violation import OK, VIOLATED, CheckStatus
-from cluster.external.lab.final_result import FinalResult, format_message_ids
+from cluster.external.checking.final_result import FinalResult, format_message_ids
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.traffic import CitedOperation
 from cluster.telemetry.violations import ViolationDetail

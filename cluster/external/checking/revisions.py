@@ -17,7 +17,7 @@ from typing import Final, NamedTuple
 
 from cluster.check.violation import OK, VIOLATED, CheckStatus
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.lab.final_result import FinalResult
+from cluster.external.checking.final_result import FinalResult
 from cluster.server_file.model import Server
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.history_line import HistoryLine, Revisions

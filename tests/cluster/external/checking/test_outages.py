@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.external.lab.outages import OutageFinder
+from cluster.external.checking.outages import OutageFinder
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 

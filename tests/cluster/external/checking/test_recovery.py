@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.core.types import SECOND
-from cluster.external.lab.recovery import RecoveryCheck
+from cluster.external.checking.recovery import RecoveryCheck
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 
 

@@ -17,8 +17,8 @@ from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.check.workloads.report import explain_anomaly, list_witness_rows, summarize_anomaly, summarize_result
 from cluster.check.workloads.result import Anomaly, Reason
-from cluster.external.lab.final_result import FinalResult, format_message_ids
-from cluster.external.lab.register_check import RegisterCheck
+from cluster.external.checking.final_result import FinalResult, format_message_ids
+from cluster.external.checking.register_check import RegisterCheck
 from cluster.telemetry.history_json import decode_json_value
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.log_lines import LINE_CHARS_MAX

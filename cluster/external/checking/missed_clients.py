@@ -12,7 +12,7 @@ from collections import Counter
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT, without_port
 from cluster.core.types import NodeId
-from cluster.external.lab.idle_faults import CLIENT_ADVICE, suggest_client_fault
+from cluster.external.checking.idle_faults import CLIENT_ADVICE, suggest_client_fault
 from cluster.telemetry.events import Event, FaultBegan, LabOpened
 from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.traffic import ALL_CLIENTS, TrafficCounted

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cluster.check.states.lines import find_update
 from cluster.core.types import Micros, NodeId
-from cluster.external.lab.options import PYTHON_NAME, add_interpreter, advise_on_typescript
+from cluster.external.programs.options import PYTHON_NAME, add_interpreter, advise_on_typescript
 from cluster.processes.exits import signal_name
 from cluster.telemetry.events import UnexpectedExit
 from cluster.telemetry.traffic import STDERR_CHARS_MAX

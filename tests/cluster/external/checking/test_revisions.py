@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.external.lab.revisions import RevisionCheck
+from cluster.external.checking.revisions import RevisionCheck
 from cluster.server_file.model import Action, Client, Server
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.history_line import HistoryLine, Revisions

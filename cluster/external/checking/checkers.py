@@ -21,17 +21,17 @@ from cluster.check.workloads.registry import WORKLOADS
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.lab.durability import DurabilityCheck
-from cluster.external.lab.exit_policy import ExitPolicy
-from cluster.external.lab.final_result import FinalResult, omit_message_ids
-from cluster.external.lab.history_checks import create_history_check
-from cluster.external.lab.idle_faults import CLIENT_ADVICE, IdleFaults
-from cluster.external.lab.leader_overlaps import LeaderOverlaps, Overlap
-from cluster.external.lab.missed_clients import MissedClients
-from cluster.external.lab.outages import OutageFinder
-from cluster.external.lab.partition_tracker import NEMESIS, PartitionTracker
-from cluster.external.lab.recovery import RecoveryCheck
-from cluster.external.lab.revisions import RevisionCheck
+from cluster.external.checking.durability import DurabilityCheck
+from cluster.external.checking.exit_policy import ExitPolicy
+from cluster.external.checking.final_result import FinalResult, omit_message_ids
+from cluster.external.checking.history_checks import create_history_check
+from cluster.external.checking.idle_faults import CLIENT_ADVICE, IdleFaults
+from cluster.external.checking.leader_overlaps import LeaderOverlaps, Overlap
+from cluster.external.checking.missed_clients import MissedClients
+from cluster.external.checking.outages import OutageFinder
+from cluster.external.checking.partition_tracker import NEMESIS, PartitionTracker
+from cluster.external.checking.recovery import RecoveryCheck
+from cluster.external.checking.revisions import RevisionCheck
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.external.targets import kind_of
 from cluster.supervisor.checkers import Checkers, Publish

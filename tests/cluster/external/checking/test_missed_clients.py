@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.external.lab.idle_faults import CLIENT_ADVICE, IdleFaults
-from cluster.external.lab.missed_clients import MissedClients
+from cluster.external.checking.idle_faults import CLIENT_ADVICE, IdleFaults
+from cluster.external.checking.missed_clients import MissedClients
 from cluster.telemetry.events import FaultBegan, LabOpened
 from cluster.telemetry.servers import ServerInfo, ServerPort
 from cluster.telemetry.traffic import ALL_CLIENTS, LinkTraffic, TrafficCounted
