@@ -41,8 +41,10 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 #     only for a script with `every`.
 # 12: `ProgramSetup.rereads_missing`, `checks_writes` and `keeps_lock_files`, `CrashPoint.tears`, and the facts of a
 #     story as fields. It replaces version 11.
-VERSION: Final = 12
-PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12)
+# 13: `ProgramSetup.follows_requests`, patterns that end in `returns data`, and the results of an application's requests
+#     and checks. It replaces version 12.
+VERSION: Final = 13
+PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13)
 _VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run

@@ -219,6 +219,9 @@ class Reporter:
         return False
 
     def _record_exit(self, exit: e.UnexpectedExit) -> None:
+        is_driver = any(server.node == exit.process and server.is_driver for server in self.view.servers)
+        if is_driver and exit.exit_code == 0:  # it has done its work
+            return
         self.exits.append(exit)
         self.has_failed_process |= exit.crashed
         # A defect in a node is a violation, as in the simulator. A disk or port failure is not.

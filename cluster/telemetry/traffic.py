@@ -14,6 +14,7 @@ import msgspec
 
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.reported_state import StateReported, StateViolated
+from cluster.telemetry.work import Work
 
 # The values of `LabOpened.kind`.
 KIND_BUILT_IN: Final = "built-in"
@@ -196,7 +197,7 @@ class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"
         state_checks: How many cases each check of the nodes' reported state has examined.
         state_notes: Advice on how the state is reported.
         state_gaps: What each of the other checks of that state has lacked so far, and the unsupported operations.
-        answered: With a server file's own checks, how many requests got a response other than an error.
+        answered: How many requests of an application's drivers have succeeded.
     """
 
     at_us: Micros
@@ -436,6 +437,9 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
         metrics: Measurements by name, such as "latency_p99_ms". A name ends with its unit if it has one.
         cited: The operations in `witness`, as data. Empty in a recording from an earlier release.
         warnings: The warnings of the whole run, which the event log may no longer have.
+        work: The results of an application's requests.
+        hint: The next step for an application whose run is vacuous.
+        misses: Why each aimed fault never struck, by its command in canonical form.
     """
 
     at_us: Micros
@@ -446,6 +450,9 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
     cited: tuple[CitedOperation, ...] = ()
     warnings: tuple[WarningGroup, ...] = ()
     outages: tuple[ClientOutage, ...] = ()
+    work: Work | None = None
+    hint: str = ""
+    misses: dict[str, str] = {}
 
 
 TrafficEvent = (

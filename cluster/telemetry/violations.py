@@ -6,6 +6,7 @@ import msgspec
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.exits import UnexpectedExit
+from cluster.telemetry.work import StalledKind
 
 
 class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
@@ -21,6 +22,7 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
         exit: The exit that is the violation. Its `log_tail` has only the line to quote.
         hint: A phrase about that exit, for display.
         progress: For a server that is still starting, the time and text of its last log line.
+        stalled: For an application that never recovered, the kind of request that kept failing.
     """
 
     nodes: tuple[NodeId, ...] = ()
@@ -32,3 +34,4 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     exit: UnexpectedExit | None = None
     hint: str = ""
     progress: tuple[Micros, str] | None = None
+    stalled: StalledKind | None = None

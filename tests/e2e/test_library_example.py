@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from cluster.external.checking.checkers import SUCCESSES_MIN
+from cluster.external.application.evidence import SUCCESSES_MIN
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.run.state_options import parse_state_options

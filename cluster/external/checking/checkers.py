@@ -21,19 +21,23 @@ from cluster.check.workloads.registry import WORKLOADS
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.application.ending import Ending
+from cluster.external.application.evidence import SUCCESSES_MIN, Evidence
+from cluster.external.application.exits import ExitPolicy
+from cluster.external.application.faults import NEMESIS, FaultHistory
 from cluster.external.checking.durability import DurabilityCheck
-from cluster.external.checking.exit_policy import ExitPolicy
 from cluster.external.checking.final_result import FinalResult, omit_message_ids
 from cluster.external.checking.history_checks import create_history_check
 from cluster.external.checking.idle_faults import CLIENT_ADVICE, IdleFaults
 from cluster.external.checking.leader_overlaps import LeaderOverlaps, Overlap
 from cluster.external.checking.missed_clients import MissedClients
 from cluster.external.checking.outages import OutageFinder
-from cluster.external.checking.partition_tracker import NEMESIS, PartitionTracker
+from cluster.external.checking.partition_tracker import PartitionTracker
 from cluster.external.checking.recovery import RecoveryCheck
 from cluster.external.checking.revisions import RevisionCheck
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.external.targets import kind_of
+from cluster.server_file.model import ServerFile
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.supervisor.operation_stats import quantile
 from cluster.telemetry.check_names import NO_CRASHES as NO_CRASHES
@@ -60,15 +64,14 @@ from cluster.telemetry.reported_state import StateViolated
 from cluster.telemetry.skips import INCOMPLETE_FILE
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import MessagesManipulated, RunChecked, TrafficCounted, WarningGroup
-from cluster.text.phrases import format_count, join_words
+from cluster.telemetry.work import Work
+from cluster.text.phrases import join_words
 
 PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
-RECOVERY: Final = "recovery"  # violated if simulated servers never serve their acknowledged data again
+RECOVERY: Final = "recovery"  # violated if an application or simulated servers never work again after the faults
 AVAILABILITY: Final = "availability"  # optional; violated if too small a share of the operations succeeds
 ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
 STRICT: Final = "strict"  # only with `--strict`; violated by any warning
-
-SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
 _CHECK_BY_PROBLEM_KIND = {
     ProblemKind.VIOLATION: PROTOCOL,
@@ -83,7 +86,6 @@ _PARTITION_COMMANDS = ("cut", "isolate")
 _WITNESS_LINES_MAX = 60  # a witness is the part of the history that proves a violation
 # If a larger share of the operations times out in a run without faults, the nodes are too slow for the request rate.
 _OVERLOAD_RATIO = 0.1
-_RECOVERY_US: Micros = 6 * SECOND  # a request that a fault lost can time out this long after the fault
 
 
 class UserNodeCheckers(Checkers):
@@ -94,16 +96,19 @@ class UserNodeCheckers(Checkers):
         record_line: Callable[[HistoryLine], None],
         clock: LabClock,
         read_time_us: Callable[[], Micros] = now_us,
+        file: ServerFile | None = None,
     ) -> None:
+        """Pass `file` if `options` has only its outline, as in a simulated setup."""
         super().__init__(publish, record_line, clock)
         self._read_time_us = read_time_us
         self._is_simulated = read_time_us is not now_us
         self._options = options
         self._check = create_history_check(options)
         self._kind = kind_of(options.servers)
+        servers = kind_of(file or options.servers).servers
         self._servers = self._kind.servers
         self.durability = DurabilityCheck(self._kind.names)
-        self.revisions = RevisionCheck(self._servers, is_simulated=self._is_simulated)
+        self.revisions = RevisionCheck(servers, is_simulated=self._is_simulated)
         self._overlaps = LeaderOverlaps()
         self.leader_warning = ""  # about the first two leaders without a term
         self.election_failure = ""  # why state lines alone prove nothing; the caller can set it
@@ -120,13 +125,14 @@ class UserNodeCheckers(Checkers):
         self._unsupported = ""
         self._terms_seen = 0
         self._traffic = TrafficCounted(0)
-        self._active_fault_ids: set[int] = set()
+        self._faults = FaultHistory(clock.past_lab_time)
         # The proxies between servers attribute a drop to every partition that blocks the link.
         self._partitions = PartitionTracker(blames_one_partition=self._kind.has_messages)
         self._healthy_timeouts = 0
-        self._recovered_us: Micros = 0  # in lab time
         self.recovery = RecoveryCheck()
-        self.exits = ExitPolicy(clock, self._has_recent_fault, is_application=self._kind.is_application)
+        self.exits = ExitPolicy(servers, self._faults, is_application=self._kind.is_application)
+        self.ending = Ending(servers, self._faults, self.exits, options.init_timeout_us)
+        self.work = Work()  # the latest that the router has reported
         self._process_states: dict[NodeId, str] = {}
         self._outages = OutageFinder()
         self._were_messages_manipulated = False
@@ -147,7 +153,7 @@ class UserNodeCheckers(Checkers):
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
                 self.successes.feed(line)
-                is_excused = self._were_messages_manipulated or self._has_recent_fault(line.at_us)
+                is_excused = self._were_messages_manipulated or self._faults.is_recent(line.at_us)
                 is_starting = "starting" in self._process_states.values()  # an overdue start has its own warning
                 self.recovery.feed(in_lab_time, is_excused=is_excused or is_starting or line.is_final)
             if not line.is_final and line.f != "assign":
@@ -158,9 +164,6 @@ class UserNodeCheckers(Checkers):
                     self.stats.notify_write_acked(line.at_us)
         self.stats.latencies_us += history.latencies_us
         self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
-
-    def _has_recent_fault(self, at_us: Micros) -> bool:
-        return bool(self._active_fault_ids) or self._clock.past_lab_time(at_us) < self._recovered_us
 
     def _feed_check(self, line: HistoryLine) -> None:
         self.revisions.feed(line)
@@ -178,7 +181,7 @@ class UserNodeCheckers(Checkers):
             case LabOpened():
                 self._opened_us = event.at_us
             case TrafficCounted():
-                if not self._has_recent_fault(event.at_us):
+                if not self._faults.is_recent(event.at_us):
                     self._healthy_timeouts += event.timeouts - self._traffic.timeouts
                 self._traffic = event
                 self.idle_faults.record_traffic(event)
@@ -191,23 +194,22 @@ class UserNodeCheckers(Checkers):
                 self._emit_problem_statuses(event.at_us)
             case ProcessChanged() if self._servers:
                 self._process_states[event.node] = event.state
+                self.exits.record_process(event)
             case MessagesManipulated():
                 self._were_requests_blocked = True
                 self._were_messages_manipulated = True
             case RoleReported(role="leader") if event.term:
                 self._terms_seen += 1
             case FaultBegan() if event.kind != "every":  # only the faults that it injects can excuse a failure
-                self._active_fault_ids.add(event.id)
-                self.exits.has_seen_fault = True
+                self._faults.handle_event(event)
                 began_us = self._clock.past_lab_time(event.at_us) - self._opened_us
                 self._outages.faults.setdefault(event.id, replace(event, at_us=began_us))
                 self._has_nemesis_acted |= event.by == NEMESIS
                 self._were_requests_blocked |= event.kind not in _PARTITION_COMMANDS or not self._kind.has_messages
                 self._has_clock_fault |= event.kind in ("skew", "drift")
                 self._partitions.record_began(event)
-            case FaultEnded() if event.id in self._active_fault_ids:
-                self._active_fault_ids.discard(event.id)
-                self._recovered_us = self._clock.past_lab_time(event.at_us) + _RECOVERY_US
+            case FaultEnded() if event.id in self._faults:
+                self._faults.handle_event(event)
                 self.recovery.healed_us = self._clock.past_lab_time(event.at_us) - self._opened_us
                 self._outages.healed_us[event.id] = self.recovery.healed_us
                 self._partitions.record_ended(event.id)
@@ -220,7 +222,7 @@ class UserNodeCheckers(Checkers):
 
     def _report_overlap(self, overlap: Overlap) -> None:
         kind = ProblemKind.TWO_LEADERS if overlap.term else ProblemKind.WARNING
-        advice = "" if self._active_fault_ids or self._recovered_us else _SHARD_ADVICE
+        advice = "" if self._faults.has_begun else _SHARD_ADVICE
         self.report_problem(Problem(overlap.nodes[-1], kind, self._describe_leaders(overlap) + advice))
         if not overlap.term and not self.leader_warning:
             self.leader_warning = self._describe_leaders(overlap) + advice
@@ -351,8 +353,16 @@ class UserNodeCheckers(Checkers):
         if (omitted := len(result.witness) - _WITNESS_LINES_MAX) > 0:
             notes = [*notes, f"the witness omits its last {omitted} rows; `faultline check` of a recording shows all"]
         is_violated = any(state == VIOLATED for state, _, _ in self._statuses.values())
-        vacuous_reason = "" if is_violated else self._explain_vacuity(result.vacuous_reason)
-        if vacuous_reason and not self._active_fault_ids and not self._were_messages_manipulated:
+        vacuity = None
+        if self._kind.is_application:
+            evidence = self._collect_evidence()
+            vacuity = None if is_violated else evidence.find_vacuity()
+            notes = [*evidence.list_notes(), *([] if vacuity else self.ending.notes), *notes]
+        if vacuity:
+            vacuous_reason = vacuity.reason
+        else:
+            vacuous_reason = "" if is_violated else self._explain_vacuity(result.vacuous_reason)
+        if vacuous_reason and not self._faults.is_active and not self._were_messages_manipulated:
             vacuous_reason = self.recovery.describe_downtime() or vacuous_reason
         self._publish(
             RunChecked(
@@ -364,7 +374,21 @@ class UserNodeCheckers(Checkers):
                 cited=tuple(each for each in result.cited if each.row < _WITNESS_LINES_MAX),
                 warnings=tuple(self._warnings.values()),
                 outages=self._outages.finish(),
+                work=self.work if self._kind.is_application else None,
+                hint=vacuity.hint if vacuity else "",
+                misses=dict(self.idle_faults.misses),
             )
+        )
+
+    def _collect_evidence(self) -> Evidence:
+        return Evidence(
+            self.work,
+            self._faults,
+            broken_driver=self.ending.broken_driver,
+            has_checks=bool(self._kind.checks),
+            has_drivers=bool(self._kind.drivers),
+            has_workload=bool(self._options.workload or self._traffic.state_checks),
+            sees_only_proxies=not self._is_simulated,
         )
 
     def _emit_final_statuses(self, now: Micros) -> None:
@@ -385,11 +409,6 @@ class UserNodeCheckers(Checkers):
 
     def _explain_vacuity(self, checker_reason: str) -> str:
         """Return why the run is vacuous, or "". `checker_reason` is the history check's own reason, if it has one."""
-        if self._kind.checks and (answered := self._traffic.answered) < SUCCESSES_MIN:
-            whose = " from the drivers" if self._kind.drivers else ""
-            count = f"only {format_count(answered, 'request')}{whose} got" if answered else f"no request{whose} got"
-            advice = "" if self._is_simulated else ", and only those to a {PORT.proxy} port count"
-            return f"{count} a response other than an error; at least {SUCCESSES_MIN} are needed{advice}"
         if not self._options.workload:
             return self.election_failure or self._describe_missing_fault()
         if self._unsupported:

@@ -63,7 +63,10 @@ class IdleFaults:
             self._effective.add(text)
             self.misses.pop(text, None)
         elif text not in self._effective:
-            self.misses[text] = f"'{text}' never struck: {miss}"
+            self.misses[text] = miss
+
+    def describe_misses(self) -> list[str]:
+        return [f"'{text}' never struck: {miss}" for text, miss in self.misses.items()]
 
     def record_active(self, fault: ActiveFault) -> None:
         is_watched = isinstance(fault.command, model.Disk) or any(
@@ -103,7 +106,7 @@ class IdleFaults:
 
     def describe(self) -> list[str]:
         idle = [self._describe(fault) for fault in self._idle.values() if not _fills_disk(fault)]
-        return [*idle, *self.misses.values()]
+        return [*idle, *self.describe_misses()]
 
     def index_commands(self) -> dict[str, str]:
         """Return the command of each fault, by its text in `describe`."""
@@ -121,7 +124,7 @@ class IdleFaults:
     def explain_vacuity(self) -> str:
         """Describe an idle fault on clients or a miss, or return "". Such a run did not test the application."""
         on_clients = (self._describe(fault) for fault in self._idle.values() if CLIENT in fault.targets)
-        return [*on_clients, *self.misses.values(), self.failed_action][0]
+        return [*on_clients, *self.describe_misses(), self.failed_action][0]
 
     def _describe(self, fault: ActiveFault) -> str:
         subject = f"fault #{fault.id} ({display_command(fault.text)})"

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
 
 from cluster.commands.targets import CLIENT
+from cluster.external.application.faults import NEMESIS
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.script.results import is_repetition
 
-# `FaultBegan.by` names the issuer of a fault. The nemesis is the issuer that injects faults at random.
-NEMESIS: Final = "nemesis"
 _PARTITION_KINDS = ("cut", "isolate", "reject", "blackhole")
 
 

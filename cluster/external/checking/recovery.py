@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import dataclass
-from typing import Final
 
 from cluster.core.types import SECOND, Micros
+from cluster.external.application.recovery import RECOVERY_MAX_US
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 from cluster.text.phrases import join_words
 
-# A correct service can need several rounds of backoff to recover, but not this long.
-RECOVERY_MAX_US: Final[Micros] = 60 * SECOND
 _OUTAGE_MIN_US: Micros = 3 * SECOND  # an election without a fault is shorter
 _CHANCE_MAX = 0.001
 

@@ -16,6 +16,7 @@ from cluster.commands import model
 from cluster.commands.roster import resolve
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
+from cluster.external.application.aims import list_candidates
 from cluster.external.protocol import control
 from cluster.telemetry.command_outcome import AlreadySatisfied
 from cluster.telemetry.roster import build_roster
@@ -56,9 +57,7 @@ class AimedFaults:
             raise AlreadySatisfied("the previous fault is still waiting for its request")
         if len(self._waiting) >= _WAITING_MAX:
             raise UsageError(f"too many faults are waiting for a request (maximum {_WAITING_MAX}): run 'heal' first")
-        # The request chooses the node, since a random one might never send it.
-        named = ("all",) if command.has_random_target else command.targets
-        resolved = resolve(named, build_roster(lab.event_hub.view))
+        resolved = resolve(list_candidates(command), build_roster(lab.event_hub.view))
         targets = tuple(node for node in resolved if node not in lab.target.attached)
         if not targets:
             raise UsageError("'after' needs a program that faultline started, because it cannot identify other callers")
@@ -80,11 +79,13 @@ class AimedFaults:
         return count
 
     def record_miss(self, report: control.FaultMissed) -> None:
-        self._lab.checkers.idle_faults.record_aimed(self._waiting.pop(report.request_id).text, report.reason)
+        command = self._waiting.pop(report.request_id).command
+        self._lab.checkers.idle_faults.record_aimed(command.canonical(), report.reason)
 
     def strike(self, report: control.FaultTriggered) -> None:
         lab = self._lab
         command, issuer, text = self._waiting.pop(report.request_id)
+        aimed_text = command.canonical()
         command = replace(command, targets=(report.node,), after="")
         self._announce()
         if isinstance(command, model.LoseResponse):  # the proxy has already acted, even if this was just cancelled
@@ -94,10 +95,10 @@ class AimedFaults:
                 began_us = self._stop_process(command, issuer, text, report)
             except UsageError as error:
                 lab.router.send(control.ReleaseResponses(report.request_id))
-                lab.checkers.idle_faults.record_aimed(text, str(error))
+                lab.checkers.idle_faults.record_aimed(aimed_text, str(error))
                 return
         lab.event_hub.emit(CrashObserved(began_us, report.node, report.point, request=report.request))
-        lab.checkers.idle_faults.record_aimed(text, "")
+        lab.checkers.idle_faults.record_aimed(aimed_text, "")
 
     def _stop_process(
         self, command: model.Pause | model.Crash, issuer: str, text: str, report: control.FaultTriggered
@@ -116,7 +117,7 @@ class AimedFaults:
             is_paused = node.process == "paused" or fault.id not in lab.fault_table
             return node.process == "down" or node.epoch != epoch or (is_paused and isinstance(command, model.Pause))
 
-        release = control.ReleaseResponses(report.request_id, is_caller_dead=isinstance(command, model.Crash))
+        release = control.ReleaseResponses(report.request_id)
         lab.tasks.create_task(self._send_when(has_stopped, release))
         return fault.began_us
 

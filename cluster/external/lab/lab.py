@@ -18,10 +18,10 @@ from msgspec.structs import replace
 from cluster.clock.monotonic import now_us
 from cluster.commands.verbs.user_nodes import Finish
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.application.ending import Runtime, Wait
+from cluster.external.application.exits import RESTART_DELAY_US
+from cluster.external.application.faults import NEMESIS
 from cluster.external.checking.checkers import UserNodeCheckers
-from cluster.external.checking.drivers import SETTLE_US, describe_unfinished
-from cluster.external.checking.exit_policy import RESTART_DELAY_US
-from cluster.external.checking.partition_tracker import NEMESIS
 from cluster.external.lab.aimed_faults import AimedFaults
 from cluster.external.lab.disk_faults import DiskExits
 from cluster.external.lab.launcher import ROUTER, UserNodeLauncher
@@ -29,6 +29,7 @@ from cluster.external.lab.live_actions import LiveActions
 from cluster.external.lab.router_link import RouterLink
 from cluster.external.nemesis import Nemesis
 from cluster.external.programs.crash_logs import (
+    ends_with_stack_trace,
     explain_startup_error,
     find_error,
     read_last_lines,
@@ -128,6 +129,7 @@ class UserNodeLab(Lab):
         self._log_offsets = children.log_offsets
         self._nodes_dir = resources.nodes_dir
         self._record_event = record_event
+        self._is_application = kind_of(self.options.servers).is_application
         self._end = request_shutdown
         self.router = RouterLink(self._handle_router_report)
         self.workload.send_rate = self.router.send
@@ -289,9 +291,10 @@ class UserNodeLab(Lab):
 
     async def _run_final_checks(self) -> None:
         await self.actions.finish(self.options.init_timeout_us)
-        await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
-        if self.target.drivers or self.target.checks:
-            await self._end_drivers()
+        if self._is_application:
+            await self._end_application()
+        else:
+            await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
         response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
         if response.is_ok:
             notes = [*response.text.splitlines(), *self._disk_exits.list_notes(), *self._describe_omissions()]
@@ -299,20 +302,26 @@ class UserNodeLab(Lab):
             if self.phase == traffic.PHASE_FINISHING:
                 self._enter_phase(traffic.PHASE_FINISHED)
 
-    async def _end_drivers(self) -> None:
-        await self.clock.sleep(SETTLE_US)
-        awaited = [server for server in self.target.servers if server.is_awaited]
-        with suppress(TimeoutError):
-            async with asyncio.timeout(self.options.init_timeout_us / SECOND):
-                await self.fleet.wait_for_exit(server.node for server in awaited)
-        for driver in awaited:
-            if self.fleet.has_process(driver.node):
-                self.checkers.report_problem(describe_unfinished(driver, self.options.init_timeout_us))
+    async def _end_application(self) -> None:
+        runtime = Runtime(
+            now_us=now_us,
+            are_ready=lambda: self._have_nodes_recovered(self.event_hub.view),
+            is_running=self.fleet.has_process,
+            stays_down=lambda node: not self.fleet.should_run(node) and node not in self._restarting,
+            stop_drivers=self._stop_drivers,
+            read_work=lambda: self.checkers.work,
+            report=self.checkers.report_problem,
+        )
+        for wait in self.checkers.ending.list_steps(runtime):
+            await self._perform(wait)
+
+    async def _perform(self, wait: Wait) -> None:
+        await self.event_hub.wait_until(lambda _: wait.until(), wait.timeout_us)
+
+    def _stop_drivers(self) -> None:
         self.launcher.held_down.update(self.target.drivers)
         for node in self.target.drivers:
             self.launcher.stop_node(node, "the work ended")
-        await self.fleet.wait_for_exit(self.target.drivers)
-        await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
 
     def _describe_omissions(self) -> list[str]:
         """Return a note for each log that the rate limits cut short in the recording."""
@@ -356,6 +365,8 @@ class UserNodeLab(Lab):
 
     def handle_event(self, event: e.Event) -> None:
         self.time.handle_event(event)
+        if self._is_application and isinstance(event, e.FaultBegan | e.FaultEnded):
+            self.router.send(control.FaultChanged(event))
         match event:
             case e.FaultPlanChanged(plan=plan):
                 links = tuple(link for fault in self.fault_table.active() for link in fault.plan.links)
@@ -462,7 +473,7 @@ class UserNodeLab(Lab):
             text = f"{program.name} {status}{cause}; restarting it {log}"
             self.checkers.report_problem(control.Problem(program.node, control.ProblemKind.WARNING, text))
             self.tasks.create_task(self._restart_adapter(program.node))
-        elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
+        elif not self.checkers.exits.is_outside_fault(exit):
             text = f"{program.name} {status}{cause} {log}"
             disk_error = self._disk_exits.errors.get(program.node)
             if disk_error is not None and disk_error.is_injected:
@@ -484,14 +495,13 @@ class UserNodeLab(Lab):
 
     def _apply_exit_policy(self, exit: e.UnexpectedExit, command: list[str], text: str) -> None:
         lines = self._read_last_stderr(exit)
-        server = next((each for each in self.target.servers if each.node == exit.process), None)
-        hint = self.checkers.exits.explain_rejection(server, exit, lines) if server else ""
-        if hint is not None:
+        action, hint = self.checkers.exits.decide(exit, has_stack_trace=ends_with_stack_trace(lines))
+        if action == "fail":
             exit = replace(exit, log_tail=select_last_words(lines, command, exit.exit_code))
             detail = ViolationDetail(exit=exit, hint=hint)
             text += f"; {hint}" if hint else ""
             self.checkers.report_problem(control.Problem(exit.process, self.target.crash_kind, text, detail=detail))
-        elif server and not server.is_finished_by(exit.exit_code):
+        elif action == "restart":
             self._restarting.add(exit.process)
             self.tasks.create_task(self._restart_after_exit(exit.process))
 
@@ -526,6 +536,8 @@ class UserNodeLab(Lab):
                 self._handle_problem(report)
             case control.FaultTriggered():
                 self.aimed_faults.strike(report)
+            case control.WorkCounted(work=work):
+                self.checkers.work = work
             case control.FaultMissed():
                 self.aimed_faults.record_miss(report)
             case control.DiskErrorBeforeExit():

@@ -16,10 +16,11 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.server_file.model import Check, Server
 from cluster.telemetry.control import SetRate
-from cluster.telemetry.events import Event, FaultBegan
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.violations import ViolationDetail
+from cluster.telemetry.work import Work
 
 
 class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -108,6 +109,12 @@ class DisksWiped(msgspec.Struct, frozen=True, array_like=True, tag=True):
     fault: FaultBegan
 
 
+class FaultChanged(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A fault of an application has begun or ended."""
+
+    event: FaultBegan | FaultEnded
+
+
 class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """A request to replace the active network faults.
 
@@ -173,7 +180,6 @@ class ReleaseResponses(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """The pause or crash of a `FaultTriggered` is in effect, so its connection may continue."""
 
     request_id: int
-    is_caller_dead: bool = False
 
 
 ToRouter = (
@@ -186,6 +192,7 @@ ToRouter = (
     | DrainOutput
     | AwaitQuiescence
     | DisksWiped
+    | FaultChanged
     | SetDiskFaults
     | ArmFault
     | DisarmFaults
@@ -222,7 +229,7 @@ class ProblemKind(StrEnum):
     ADAPTER_FATAL = "adapter-fatal"  # the run cannot start, because a server's adapter failed
     MISCONFIGURED = "misconfigured"  # ends the run with a usage error
     CRASH = "crash"  # fails the `no crashes` check of servers
-    DEAD = "dead"  # fails the `recovery` check of simulated servers
+    DEAD = "dead"  # fails the `recovery` check
     BYPASS = "bypass"  # servers connect directly and so evade a partition; the run proves nothing
 
 
@@ -272,6 +279,12 @@ class FaultMissed(msgspec.Struct, frozen=True, array_like=True, tag=True):
     reason: str
 
 
+class WorkCounted(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The results of an application's requests so far."""
+
+    work: Work
+
+
 class Telemetry(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """An event for the supervisor to emit."""
 
@@ -286,5 +299,13 @@ class Operations(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 FromRouter = (
-    Response | Problem | BreakpointHit | DiskErrorBeforeExit | FaultTriggered | FaultMissed | Telemetry | Operations
+    Response
+    | Problem
+    | BreakpointHit
+    | DiskErrorBeforeExit
+    | FaultTriggered
+    | FaultMissed
+    | WorkCounted
+    | Telemetry
+    | Operations
 )

@@ -32,7 +32,6 @@ class LinkCounters(msgspec.Struct):
 
     Attributes:
         reads: The chunks read from the source, which approximate its messages.
-        responses: The chunks that followed a request, on TCP connections that the target opened, less decoded errors.
         sent_bytes: The bytes read from the source, including those that a fault holds or delays.
         held_bytes: The bytes that a partition held, even if they were delivered later.
         connections: The connections that the source opened to the target.
@@ -51,7 +50,6 @@ class LinkCounters(msgspec.Struct):
     rejected_connections: int = 0
     dropped_packets: int = 0
     fault_id: int = 0
-    responses: int = 0
 
     @property
     def blocked(self) -> int:

@@ -79,7 +79,7 @@ class Listener:
         self.gates = [Gate(entrance, front_end, admit) for entrance in entrances]
         self.is_port_taken = False
         self._target_network = entrances[0].target_network
-        self._is_target_up = route.is_attached
+        self.is_target_up = route.is_attached
         for gate in self.gates:
             try:
                 # Only an attached server is up yet. For the others, binding shows that the port is free.
@@ -100,32 +100,32 @@ class Listener:
             is_found = self._find_target()
             if is_found:
                 self.set_target_up(True)
-            elif was_found or not self._is_target_up:
+            elif was_found or not self.is_target_up:
                 # An attached server may be on another host, where connecting takes time.
                 is_up = await asyncio.to_thread(self._probe_target) if self.route.is_attached else self._probe_target()
                 self.set_target_up(is_up)
             was_found = is_found
-            starting_poll_s = _STARTING_POLL_S if self._is_target_up else min(_POLL_BACKOFF * starting_poll_s, _POLL_S)
-            await asyncio.sleep(_POLL_S if self._is_target_up or self.route.is_attached else starting_poll_s)
+            starting_poll_s = _STARTING_POLL_S if self.is_target_up else min(_POLL_BACKOFF * starting_poll_s, _POLL_S)
+            await asyncio.sleep(_POLL_S if self.is_target_up or self.route.is_attached else starting_poll_s)
 
     def open_if_target_listens(self) -> None:
         """Open the entrances without waiting for the next poll, because a caller may be about to connect."""
-        if not self._is_target_up and not self.route.is_attached:
+        if not self.is_target_up and not self.route.is_attached:
             self.set_target_up(self._find_target() or self._probe_target())
 
     def set_target_up(self, is_up: bool) -> None:
-        self._is_target_up = is_up
+        self.is_target_up = is_up
         self.update()
 
     def update(self) -> None:
         """Apply the state of the server's port, and the faults of the gates."""
-        is_target_up = self._is_target_up
+        is_target_up = self.is_target_up
         for gate in self.gates:
             try:
                 gate.update(is_target_up=is_target_up)
             except OSError:
                 self.is_port_taken = True
-                self._is_target_up = False  # so that the next poll tries again
+                self.is_target_up = False  # so that the next poll tries again
 
     def _find_target(self) -> bool:
         """Return whether the kernel lists the server's listening socket. Unlike a probe, the server cannot see this."""

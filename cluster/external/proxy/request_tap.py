@@ -6,7 +6,7 @@ the connection's responses until the supervisor has confirmed the signal.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final
@@ -15,18 +15,19 @@ from msgspec.structs import replace
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.targets import CLIENT
-from cluster.core.types import SECOND, NodeId
+from cluster.core.types import SECOND
+from cluster.external.application.aims import Aim, Aims, Strike
+from cluster.external.application.patterns import Pattern, Write
+from cluster.external.application.requests import Exchange, RequestLog
+from cluster.external.application.work import Route, WorkTally
 from cluster.external.protocol import control
 from cluster.external.proxy.relay import RelayEnd
-from cluster.external.proxy.requests import RequestLog, Write, describe_miss
 from cluster.external.proxy.server_connection import ServerConnection
-from cluster.faults.plan import LinkFault
 from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.traffic import ALL_CLIENTS, RequestRecord
 
 REQUESTS_PER_S_MAX: Final = 1_000  # about 300 kB of a recording
 SHAPE_REQUESTS_PER_S_MAX: Final = 200  # so that a polling loop leaves room for the other requests
-_KNOWN_WRITES_MAX: Final = 100  # of each node
 _UNANSWERED_MAX: Final = 10_000
 
 
@@ -39,14 +40,18 @@ class RequestTap:
     """
 
     def __init__(
-        self, send: Callable[[control.FromRouter], None], *, keeps_values: bool, passwords: Sequence[str]
+        self,
+        send: Callable[[control.FromRouter], None],
+        tally: WorkTally,
+        *,
+        keeps_values: bool,
+        passwords: Sequence[str],
     ) -> None:
-        self.log = RequestLog(is_recording=True, keeps_values=keeps_values, passwords=passwords)
+        self.log = RequestLog(tally, is_recording=True, keeps_values=keeps_values, passwords=passwords)
         self.logs_clients = False
         self._send = send
-        self._armed: list[control.ArmFault] = []
+        self._aims = Aims(tally)
         self._held: dict[int, DecodedConnection] = {}  # by the ID of the `ArmFault`
-        self._writes = defaultdict[NodeId, Counter[Write]](Counter)
         self._newest_id = 0
         self._admitted: dict[int, None] = {}  # the IDs of the reported requests, whose outcomes must follow
         self._second = 0
@@ -55,54 +60,39 @@ class RequestTap:
     def handle_control(self, message: control.ToRouter) -> None:
         match message:
             case control.ArmFault():
-                self._armed.append(message)
+                self._aims.arm(Aim(message.request_id, message.verb, message.targets, Pattern.parse(message.pattern)))
                 self._send(control.Response(message.request_id))
             case control.DisarmFaults():
                 self._disarm()
             case control.ReleaseResponses():
-                self._release(message)
+                self._held.pop(message.request_id).release_responses()
+            case control.FaultChanged():
+                self.log.tally.handle_fault(message.event)
 
     def _disarm(self) -> None:
-        for fault in self._armed:
-            writes = sum((self._writes[node] for node in fault.targets), Counter[Write]())
-            reason = describe_miss(fault.pattern, (write.label for write, _ in writes.most_common()))
-            advice = "" if writes else "; only those to a {PORT.proxy} port count"
-            self._send(control.FaultMissed(fault.request_id, reason + advice))
-        self._armed.clear()
+        for aim in list(self._aims.waiting):
+            advice = "" if self._aims.has_seen_targets(aim) else "; only those to a {PORT.proxy} port count"
+            self._send(control.FaultMissed(aim.id, self._aims.explain_miss(aim) + advice))
+            self._aims.disarm(aim)
 
-    def _release(self, message: control.ReleaseResponses) -> None:
-        connection = self._held.pop(message.request_id)
-        if message.is_caller_dead:  # the proxy cannot distinguish that from a half-close
-            connection.reader.close(now_us())
-        connection.hold_responses(-1)
-
-    def handle_write(self, connection: DecodedConnection, write: Write) -> None:
+    def handle_write(self, connection: DecodedConnection, write: Write, exchanges: list[Exchange]) -> None:
         node = connection.forward.counters.source
-        known, key = self._writes[node], Write(write.shapes, 0)
-        if key in known or len(known) < _KNOWN_WRITES_MAX:
-            known[key] += 1
-        fault = next((each for each in self._armed if node in each.targets and write.matches(each.pattern)), None)
-        if fault is None:
-            return
+        if aim := self._aims.find(node, write):
+            if not aim.pattern.needs_data:  # which can match any number of empty polls first
+                self.report(has_struck=True)
+            inject = partial(self._inject, connection)
+            if strike := self._aims.prepare(aim, write, exchanges, inject):
+                self._aims.strike(strike, inject)
+        self._aims.record(node, write, now_us())
+
+    def _inject(self, connection: DecodedConnection, strike: Strike) -> bool:
         self.report(has_struck=True)
-        trigger = partial(self._trigger, fault, connection, write)
-        if fault.verb == "lose-response":
-            connection.reader.lose_response(trigger)
-        elif fault.verb == "crash":  # it waits for the response too, or else a blocking `BRPOP` would not take a job
-            connection.on_response = trigger
-        else:
-            trigger()
-
-    def _trigger(self, fault: control.ArmFault, connection: DecodedConnection, write: Write) -> bool:
-        """Return False if the fault was cancelled, or has struck at another request meanwhile."""
-        if fault not in self._armed:
-            return False
-        self._armed.remove(fault)
-        if fault.verb != "lose-response":
-            self._held[fault.request_id] = connection
-            connection.hold_responses(1)
+        self._admitted[strike.exchange.id] = None
+        if strike.aim.verb != "lose-response":
+            self._held[strike.aim.id] = connection
+            connection.hold_responses()
         node = connection.forward.counters.source
-        self._send(control.FaultTriggered(fault.request_id, node, write.describe_point(), write.request))
+        self._send(control.FaultTriggered(strike.aim.id, node, strike.write.describe_point(), strike.exchange.id))
         return True
 
     def report(self, *, has_struck: bool = False) -> None:
@@ -140,39 +130,67 @@ class DecodedConnection(ServerConnection):
     def __init__(self, tap: RequestTap, *arguments: Any, is_identified: bool) -> None:
         super().__init__(*arguments, is_identified=is_identified)
         source = self.forward.counters.source
-        self.reader = tap.log.open(ALL_CLIENTS if source == CLIENT else source, self.backward.counters)
-        self._tap = tap
+        route = Route(ALL_CLIENTS if source == CLIENT else source, self.entrance.route.endpoint)
+        self._reader = tap.log.open(route, partial(tap.handle_write, self))
         self._holds = 0
-        self.on_response: Callable[[], object] | None = None  # called once, before the target's next data is relayed
+        self._withheld = deque[Callable[[], None]]()  # what the caller must not notice before it has its signal
 
-    def hold_responses(self, change: int) -> None:
-        self._holds += change
-        if not self._is_closed:
-            self.apply_faults()
+    def hold_responses(self) -> None:
+        self._holds += 1
 
-    def _find_fault(self, end: RelayEnd) -> LinkFault:
-        fault = super()._find_fault(end)
-        return replace(fault, cut=True) if self._holds and end is self.target_end else fault
+    def release_responses(self) -> None:
+        self._holds -= 1
+        while self._withheld and not self._holds and not self._is_closed:
+            self._withheld.popleft()()
+        self.pump()
+
+    def _act_on_caller(self, action: Callable[[], None]) -> None:
+        if self._holds:
+            self._withheld.append(action)
+        else:
+            action()
+
+    def _write_to_caller(self, data: bytes) -> None:
+        if self.caller_end.is_open:
+            self.caller_end.write(data)
+
+    def should_read(self, end: RelayEnd) -> bool:
+        return super().should_read(end) and not (self._withheld and end is self.target_end)
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
-        if end is self.caller_end and (write := self.reader.read_sent(data, self.now_us())):
-            self._tap.handle_write(self, write)
-        elif end is self.target_end and (on_response := self.on_response):
-            self.on_response = None
-            on_response()
+        if end is self.caller_end:
+            self._reader.read_sent(data, self.now_us())
         super().on_data(end, data)
 
+    def on_eof(self, end: RelayEnd) -> bool:
+        if end is self.caller_end:
+            self._reader.stop_sending(self.now_us())
+        return super().on_eof(end)
+
     def deliver(self, end: RelayEnd, data: bytes) -> None:
-        if end is self.caller_end and not self.reader.read_received(data, self.now_us()):
-            self.reset()
-        else:
+        if end is self.target_end:
             super().deliver(end, data)
+            return
+        is_kept = self._reader.read_received(data, self.now_us())
+        self._act_on_caller(partial(self._write_to_caller, data) if is_kept else self.reset)
+        if self._withheld:
+            self.target_end.update_reading()
 
     def propagate_close(self, end: RelayEnd) -> None:
-        if end is self.caller_end and not self.target_end.has_failed:
-            self.reader.read_received(b"", self.now_us())
+        if end is self.caller_end:
+            if self.target_end.has_failed:
+                self._reader.fail(self.now_us())
+            elif not self._reader.read_received(b"", self.now_us()):
+                self._act_on_caller(self.reset)
+                return
+            if self._holds:  # `release_responses` leads here again
+                return
         super().propagate_close(end)
 
+    def reset(self) -> None:
+        self._reader.fail(self.now_us())
+        super().reset()
+
     def on_closed(self) -> None:
-        self.reader.close(self.now_us())
+        self._reader.close(self.now_us())
         super().on_closed()

@@ -62,7 +62,6 @@ class ServerConnection(Relay):
         self._dialing: asyncio.Task[None] | None = None
         self._is_closed = False
         self._has_reached_target = False
-        self._has_request = False  # that the target has not yet answered
         self._droppers: dict[RelayEnd, PacketDropper] = {}
         self._remaining_bytes: dict[RelayEnd, dict[LinkFault, int]] = {self.caller_end: {}, self.target_end: {}}
         self._is_selected: dict[int, bool] = {}  # by fault ID
@@ -83,10 +82,6 @@ class ServerConnection(Relay):
 
     def _link_from(self, end: RelayEnd) -> Link:
         return self.forward if end is self.caller_end else self.backward
-
-    def _find_fault(self, end: RelayEnd) -> LinkFault:
-        """Return the fault for the queue of the data that is read from `end`."""
-        return self._link_from(end).fault
 
     def reassign_links(self, links: tuple[Link, Link]) -> None:
         """Switch to the links of another caller, because the connection was first attributed to the wrong process."""
@@ -119,7 +114,7 @@ class ServerConnection(Relay):
             }
             if link.fault.cut and not queue.cut and queue.waiting_bytes:
                 link.count_blocked(held_bytes=queue.waiting_bytes)
-            queue.set_fault(self._find_fault(end), link.throttle)
+            queue.set_fault(link.fault, link.throttle)
             queue.on_effects = link.count_effects
             queue.limit_delays(self.now_us() + link.fault.delay_us + link.fault.jitter_us)
         if self._dialing is None and not self._may_be_partitioned():
@@ -169,8 +164,6 @@ class ServerConnection(Relay):
                     return
         link = self._link_from(end)
         link.count_read(len(data))
-        link.counters.responses += self._has_request and end is self.target_end
-        self._has_request = end is self.caller_end
         if link.truncations and (allowed_bytes := self._count_toward_limits(end, len(data))) is not None:
             super().on_data(end, data[:allowed_bytes])
             end.close()  # the opposite socket is closed after the data

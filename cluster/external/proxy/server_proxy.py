@@ -187,6 +187,10 @@ class ServerProxy:
                 if not connection.has_dialed and _has_closed(connection):
                     connection.reset()
 
+    def list_closed_ports(self) -> list[str]:
+        """Return the ports, such as "n1.http", on which no server listens."""
+        return [endpoint for endpoint, listener in self._listeners.items() if not listener.is_target_up]
+
     def counters(self) -> tuple[LinkCounters, ...]:
         """Return a snapshot of the counters of every link that has had a connection in either direction."""
         return self._links.counters()

@@ -20,8 +20,8 @@ from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.raft.membership import Membership
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.application.faults import NEMESIS
 from cluster.external.checking.idle_faults import IdleFaults
-from cluster.external.checking.partition_tracker import NEMESIS
 from cluster.external.programs.crash_logs import find_error
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.faults.fault_table import ActiveFault

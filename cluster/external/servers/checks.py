@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND
+from cluster.external.application.work import WorkTally
 from cluster.external.protocol.control import ProblemKind, RouterSpec
 from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
@@ -34,29 +35,22 @@ _EVIDENCE_CHARS_MAX = 200  # it is a headline
 
 
 class ApplicationChecks:
-    """`list_links` returns the traffic counters so far."""
+    """`list_links` returns the traffic counters so far. `tally` counts only between the two runs of the checks."""
 
     def __init__(
-        self, spec: RouterSpec, clock: LiveClock, outbox: Outbox, list_links: Callable[[], Sequence[LinkCounters]]
+        self,
+        spec: RouterSpec,
+        clock: LiveClock,
+        outbox: Outbox,
+        list_links: Callable[[], Sequence[LinkCounters]],
+        tally: WorkTally,
     ) -> None:
         self._spec = spec
         self._clock = clock
         self._outbox = outbox
         self._list_links = list_links
-        # Workers poll and send heartbeats even if no driver ever reaches the application.
-        self._callers = {CLIENT, *([each.node for each in spec.servers if each.is_driver] or spec.nodes)}
-        self._answered_before_work: int | None = None
-        self._answered_in_work: int | None = None
+        self._tally = tally
         self._sent_before_work = Counter[str]()
-
-    def count_answered(self) -> int:
-        """Return how many requests were answered between the first and the last run of the checks."""
-        if self._answered_in_work is not None:
-            return self._answered_in_work
-        return 0 if self._answered_before_work is None else self._count_responses() - self._answered_before_work
-
-    def _count_responses(self) -> int:
-        return sum(link.responses for link in self._list_links() if link.target in self._callers)
 
     def _count_sent(self) -> Counter[str]:
         counts = Counter[str]()
@@ -84,15 +78,14 @@ class ApplicationChecks:
                 self._outbox.report_problem("", check.name, text, ProblemKind.MISCONFIGURED)
                 return
             self._outbox.emit(CheckStatusChanged(self._clock.machine_us, check.name, OK, "", checked_count=0))
-        if self._spec.checks:
-            self._answered_before_work = self._count_responses()
-            self._sent_before_work = self._count_sent()
+        self._sent_before_work = self._count_sent()
+        self._tally.is_counting = True
 
     async def run_last(self) -> None:
         if not self._spec.checks:
             return
         await asyncio.sleep(_DRAIN_S)
-        self._answered_in_work = self.count_answered()
+        self._tally.is_counting = False
         self._warn_of_unused_servers()
         # The checks that wait come first, so that the others also see what the application does while it catches up.
         for check in sorted(self._spec.checks, key=lambda each: not each.within_us):

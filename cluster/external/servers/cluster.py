@@ -12,8 +12,9 @@ from cluster.check.states.custom import CustomInvariant
 from cluster.check.states.lines import find_update
 from cluster.check.states.server_tracker import ServerStateTracker
 from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.external.application.work import WorkTally
 from cluster.external.clients.generator import Generator
-from cluster.external.protocol.control import ProblemKind, RouterSpec
+from cluster.external.protocol.control import ProblemKind, RouterSpec, WorkCounted
 from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.router.live_clock import LiveClock
@@ -46,6 +47,7 @@ class ServerCluster:
         create_rng: Callable[[str], Rng],
         create_generator: Callable[..., Generator] = Generator,
         *,
+        tally: WorkTally,
         invariants: Sequence[CustomInvariant] = (),
         on_response: Callable[[], None] = lambda: None,
         explain_network: Callable[[], str] = str,
@@ -63,7 +65,8 @@ class ServerCluster:
         self.exceptions = LoggedExceptions(spec.servers)
         self._starting: dict[NodeId, StartupLog] = {}  # the running servers that are not ready yet
         self._links = LinkSampler()
-        self._checks = ApplicationChecks(spec, clock, outbox, list_links)
+        self._checks = ApplicationChecks(spec, clock, outbox, list_links, tally)
+        self._tally = tally
         self._monitoring: dict[NodeId, asyncio.Task[None]] = {}
         groups = {server.node: server.group for server in spec.servers}
         aliases = {alias: server.node for server in spec.servers for alias in (*server.aliases, server.name)}
@@ -180,8 +183,12 @@ class ServerCluster:
 
         await asyncio.gather(*map(check, self.monitors))
         await self._checks.run_last()
+        self.report_work()
         self.states.finish()
         self.states.report_unusable_code()
+
+    def report_work(self) -> None:
+        self._outbox.send(WorkCounted(self._tally.summarize(self._clock.machine_us)))
 
     def count_traffic(self, links: Sequence[LinkCounters]) -> TrafficCounted:
         """Return the traffic and the roles. The caller adds the effects of the faults."""
@@ -192,7 +199,7 @@ class ServerCluster:
             counts,
             state_gaps=counts.state_gaps | self.workload.list_unchecked(),
             nodes=tuple(self._describe_server(node, counts.links) for node in self._spec.nodes),
-            answered=self._checks.count_answered(),
+            answered=self._tally.count_answered(),
             late=clients.late,
             timeouts=clients.timeouts,
             stale_leaders=self.roles.stale_leaders,

@@ -19,6 +19,7 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.commands.targets import CLIENT
 from cluster.core.types import Micros, NodeId
+from cluster.external.application import work
 from cluster.external.protocol import control
 from cluster.external.proxy.datagrams import FLOWS_MAX
 from cluster.external.proxy.front_end import Refusal
@@ -90,7 +91,11 @@ class ServerRouter:
         self._outbox = outbox = router.outbox
         file = spec.options.servers
         assert file is not None
-        self._tap = RequestTap(self._send_now, keeps_values=file.keeps_request_values, passwords=spec.servers[0].masked)
+        self._is_application = file.is_application
+        self._tally = work.WorkTally(spec.servers)
+        self._tap = RequestTap(
+            self._send_now, self._tally, keeps_values=file.keeps_request_values, passwords=spec.servers[0].masked
+        )
         self._proxy = ServerProxy(
             tasks,
             router.create_rng("network"),
@@ -104,6 +109,7 @@ class ServerRouter:
             outbox,
             tasks,
             router.create_rng,
+            tally=self._tally,
             invariants=load_invariants(spec.options.invariant_files, spec.nodes),
             on_response=router.wake,
             explain_network=self._explain_network,
@@ -285,8 +291,18 @@ class ServerRouter:
 
     # ---- measurements -----------------------------------------------------------------------------------------------
 
+    def _presume_failed_connections(self) -> None:
+        """A proxy closes with its server's port, so it cannot see who is refused. A running driver presumably is."""
+        for port in self._proxy.list_closed_ports():
+            for server in self._spec.servers:
+                if server.is_driver and server.node in self._router.pids:
+                    self._tally.fail_to_connect(work.Route(server.node, port), self._clock.machine_us)
+
     def count_traffic(self) -> TrafficCounted:
         self._proxy.poll()
+        if self._is_application:
+            self._presume_failed_connections()
+            self._cluster.report_work()
         disk_faults = (number for disk in self._disks.values() for number in disk.take_effective_faults())
         return replace(
             self._cluster.count_traffic(self._proxy.counters()),

@@ -297,7 +297,13 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         plan = replace(plan, options=_choose_latency(plan.options, _LATENCIES[:4], rng), varies_latency=False)
     if plan.rate is None:  # strikes wait for writes
         plan = replace(plan, rate=rng.choice(_RATES[1:]))
-    setup = replace(choose_timed_setup(plan, seed), checks_recovery=True, rereads_missing=True, checks_writes=True)
+    setup = replace(
+        choose_timed_setup(plan, seed),
+        checks_recovery=True,
+        rereads_missing=True,
+        checks_writes=True,
+        follows_requests=True,
+    )
     if plan.is_adaptive:
         setup = replace(
             setup, duration_max_us=_find_horizon_us(plan), service_timeout_us=_find_service_timeout_us(plan)

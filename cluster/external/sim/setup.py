@@ -162,6 +162,8 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         checks_recovery: Whether servers fail if they never serve their data again. It is also off in older repros.
         rereads_missing: Whether a write that the final reads miss is read again later. It is also off in older repros.
         checks_writes: Whether servers fail if they never accept a write again. It is also off in older repros.
+        follows_requests: Whether an application's run waits for its requests to recover and its drivers to exit, and
+            matches patterns as scripts now do. It is also off in older repros.
         keeps_lock_files: Whether a power loss spares the contents of a server's lock files, as with `is_explored`.
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
@@ -189,6 +191,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     checks_recovery: bool = False
     rereads_missing: bool = False
     checks_writes: bool = False
+    follows_requests: bool = False
     keeps_lock_files: bool = False
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()

@@ -14,7 +14,7 @@ Each `model.Request` has up to three `model.RequestEvent`s, in this order:
 
 Terms:
 - *Request*: a Redis command, an HTTP request, or a PostgreSQL query or execution of a prepared statement. A PostgreSQL
-  login is not a request, and neither is the preparation of a statement.
+  login or the preparation of a statement is a request only if it fails. Its three events then come with the error.
 - *Shape*: a request's text without its values, such as `SET lock:?`, `POST /orders/?/pay` or
   `UPDATE jobs SET done = ? WHERE id = ?`. A plain word in a key or path, as in `user:alice`, is part of the shape.
 - *Opaque*: not decoded any further, such as TLS or malformed data. Unanswered requests then get no more events.

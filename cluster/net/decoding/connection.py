@@ -27,6 +27,12 @@ class ConnectionDecoder:
     def is_opaque(self) -> bool:
         return not self._readers
 
+    def give_up(self) -> None:
+        """Make the connection opaque."""
+        self._readers.clear()
+        self._client.buffer.clear()
+        self._server.buffer.clear()
+
     def feed_client(self, data: bytes) -> list[RequestEvent]:
         return self._feed(self._client, data)
 
@@ -42,9 +48,7 @@ class ConnectionDecoder:
         try:
             next(self._readers[stream])  # the server has no reader if it sends first, as MySQL does
         except (StopIteration, ValueError, LookupError):
-            self._readers.clear()
-            self._client.buffer.clear()
-            self._server.buffer.clear()
+            self.give_up()
         events, self._reporter.events = self._reporter.events, []
         return events
 

@@ -7,7 +7,7 @@ from collections import deque
 from itertools import pairwise
 from typing import Final
 
-from cluster.net.decoding.model import Reporter, Request, check_backlog
+from cluster.net.decoding.model import Outcome, Reporter, Request, check_backlog
 from cluster.net.decoding.stream import KEPT_BYTES_MAX, Reading, Stream
 from cluster.net.decoding.values import format_value, is_secret_name, remove_ids
 from cluster.server_file.passwords import MASK
@@ -16,7 +16,14 @@ REQUEST_LINE: Final = re.compile(rb"([A-Z-]{3,20}) (\S+) HTTP/1\.[01]\r?$")
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})\b(.*)")
 _KEPT_HEADERS = (b"content-length", b"content-type", b"transfer-encoding", b"idempotency-key", b"x-idempotency-key")
 _SHOWN_TYPE = re.compile(rb"(?i)json|urlencoded|text/plain|^$")  # in HTML, XML and multipart, secrets are not found
-_HEALTH_CHECK = re.compile(r"(?:GET|HEAD) \S*/(?:health|ready|live|ping)z?/?")
+# The plain words also name real resources, as in `/jobs/ready`, so they count only after the usual prefixes.
+_HEALTH_CHECK = re.compile(
+    r"""(?x) (?:GET|HEAD) \s (?:
+        \S* / (?:healthz?|readyz|livez|pingz)
+      | (?: \S* / (?:-|_?api|v\d|_?healthz?|_?status|probes?|internal) )? / (?:ready|live|ping)
+    ) /?"""
+)
+_EMPTY_BODIES = (b"[]", b"{}", b"null")
 _LOGIN_PATH = re.compile(r"(?i)log-?in|sign-?in|session")
 
 _Headers = dict[bytes, bytes]
@@ -48,7 +55,12 @@ class HttpDecoder:
         shape = f"{words[0]} {remove_ids(url.partition('?')[0])}"
         check_backlog(self._pending)
         text = " ".join(filter(None, words))
-        self._pending.append((self._reporter.report_request(text, shape, bool(_HEALTH_CHECK.fullmatch(shape))), method))
+        is_routine = bool(_HEALTH_CHECK.fullmatch(shape))
+        may_be_long_poll = method == b"GET" and not is_routine
+        request = self._reporter.report_request(
+            text, shape, is_routine=is_routine, blocks="maybe" if may_be_long_poll else "no"
+        )
+        self._pending.append((request, method))
 
     def read_server(self, stream: Stream) -> Reading[None]:
         while start := _STATUS_LINE.match((yield from stream.read_line())):
@@ -59,7 +71,8 @@ class HttpDecoder:
             if not self._pending:
                 self._report_request(b"")  # a server can reject a request without waiting for its body
             request, method = self._pending.popleft()
-            self._reporter.begin_response(request, str(status), is_error=status >= 400)
+            outcome = _classify_status(status)
+            self._reporter.begin_response(request, str(status), outcome)
             headers = yield from _read_headers(stream)
             is_tunnel = status == 101 or (method == b"CONNECT" and status < 300)
             has_body = not (is_tunnel or method == b"HEAD" or status in (204, 304))
@@ -67,9 +80,17 @@ class HttpDecoder:
             if body is None:
                 body = yield from stream.read_until_closed()
             result = f"{status} {_format_body(body, headers, request.shape) or format_value(start[2])}"
-            self._reporter.end_response(request, result, str(status), is_error=status >= 400)
+            if outcome == "ok" and (status == 204 or body.strip() in _EMPTY_BODIES):
+                outcome = "empty"
+            self._reporter.end_response(request, result, str(status), outcome)
             if is_tunnel:
                 return
+
+
+def _classify_status(status: int) -> Outcome:
+    if status >= 500:
+        return "failed"
+    return "refused" if status >= 400 else "ok"
 
 
 def _read_headers(stream: Stream) -> Reading[_Headers]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from io import BytesIO
 from typing import NamedTuple, TypeVar
 
-from cluster.net.decoding.model import Reporter, Request, check_backlog
+from cluster.net.decoding.model import LOGIN, Outcome, Reporter, Request, check_backlog
 from cluster.net.decoding.postgres_types import convert_to_text
 from cluster.net.decoding.sql import VALUES_MAX, describe_statement
 from cluster.net.decoding.stream import Reading, Stream
@@ -28,6 +28,9 @@ _NAMES_MAX = 1024  # of statements, and of portals; pgx, with the largest cache 
 _NAME_BYTES_MAX = 63  # the server ignores the rest
 _COLUMNS_MAX = 6  # of the first row, which is the only one shown
 _ROUTINE = re.compile(r"(?i)(?:set|show|reset|discard|deallocate)\s[^;]*|select\s\?|;")
+_FRAMING = re.compile(r"(?i)(?:begin|start|commit|end|rollback|abort|savepoint|release)\b[^;]*")
+_COMMIT = re.compile(r"(?i)(?:commit|end)\b[^;]*")
+_NO_ROWS = re.compile(r"(?:SELECT|FETCH|UPDATE|DELETE|INSERT\s0)\s0")
 
 
 class _Message(BytesIO):
@@ -80,7 +83,7 @@ class _Execution:
     row: str = ""
     status: str = ""
     result: str = ""
-    is_error: bool = False
+    outcome: Outcome = "empty"
 
 
 class PostgresDecoder:
@@ -91,6 +94,8 @@ class PostgresDecoder:
         self._pending = deque[_Execution | None]()  # None is a Sync or the login, which ReadyForQuery answers
         self._describing = deque[_Statement](maxlen=_NAMES_MAX)
         self._described: _Statement | None = None  # if the previous message had its parameter types
+        self._parsing = deque[_Statement](maxlen=_NAMES_MAX)  # until the server has accepted them
+        self._is_logged_in = False
 
     def read_client(self, stream: Stream) -> Reading[None]:
         while True:
@@ -114,7 +119,9 @@ class PostgresDecoder:
                 self._pending.append(None)
             case b"P":
                 name, sql = message.read_string(), message.read_string().decode(errors="replace")
-                _remember(self._statements, name, _Statement(sql, message.read_ints(4)))
+                statement = _Statement(sql, message.read_ints(4))
+                _remember(self._statements, name, statement)
+                self._parsing.append(statement)
             case b"B":
                 portal, statement = message.read_string(), self._find_statement(message.read_string())
                 text, shape = describe_statement(
@@ -134,7 +141,12 @@ class PostgresDecoder:
         return self._statements.get(name[:_NAME_BYTES_MAX]) or _Statement("EXECUTE", [])
 
     def _execute(self, portal: _Portal, is_simple: bool) -> None:
-        request = self._reporter.report_request(portal.text, portal.shape, bool(_ROUTINE.fullmatch(portal.shape)))
+        request = self._reporter.report_request(
+            portal.text,
+            portal.shape,
+            is_routine=bool(_ROUTINE.fullmatch(portal.shape)),
+            is_framing=bool(_FRAMING.fullmatch(portal.shape)),
+        )
         self._pending.append(_Execution(request, portal.columns, portal.formats, is_simple))
 
     def read_server(self, stream: Stream) -> Reading[None]:
@@ -145,12 +157,33 @@ class PostgresDecoder:
         while True:
             kind, message = yield from _read_message(stream, _SERVER_MESSAGES)
             self._track_description(kind, message)
+            self._track_preparation(kind, message)
             if kind == b"Z":
+                self._is_logged_in = True
                 while self._pending and self._pending[0]:
                     self._end_response()
                 self._pending.popleft()
             elif self._pending and (execution := self._pending[0]):
                 self._handle_response(execution, kind, message)
+
+    def _track_preparation(self, kind: bytes, message: _Message) -> None:
+        """Report an error that belongs to no execution. A driver that prepares a statement first never runs it then."""
+        if kind == b"1" and self._parsing:
+            self._parsing.popleft()
+        if kind != b"E":
+            return
+        is_executing = bool(self._pending) and self._pending[0] is not None
+        if not self._is_logged_in:
+            self._reject(self._reporter.report_request(LOGIN, LOGIN, is_routine=True), message)
+        elif self._parsing and not is_executing:
+            text, shape = describe_statement(self._parsing[0].sql)
+            self._reject(self._reporter.report_request(text, shape), message)
+        self._parsing.clear()  # the server skips the others
+
+    def _reject(self, request: Request, message: _Message) -> None:
+        execution = _Execution(request, columns=[], formats=[], is_simple=False)
+        _record_error(execution, message)
+        self._reporter.respond_out_of_order(request, execution.result, execution.status, execution.outcome)
 
     def _track_description(self, kind: bytes, message: _Message) -> None:
         described, self._described = self._described, None
@@ -171,16 +204,17 @@ class PostgresDecoder:
         elif kind == b"D":
             execution.row = execution.row or _format_row(execution, message)
         elif kind in b"CEIs":
-            is_fatal = _record_outcome(execution, kind, message)
+            _record_outcome(execution, kind, message)
             # At a Sync, the implicit commit can still fail. A simple query can have further statements.
-            if is_fatal or not has_sync:
+            if execution.outcome == "failed" or not has_sync:
                 self._end_response()
 
     def _end_response(self) -> None:
         if execution := self._pending.popleft():
             if not execution.status:  # after an error, the server discards everything up to the next Sync
-                execution.status, execution.result, execution.is_error = "skipped", "skipped", True
-            self._reporter.end_response(execution.request, execution.result, execution.status, execution.is_error)
+                execution.status = execution.result = "skipped"
+                execution.outcome = "refused"
+            self._reporter.end_response(execution.request, execution.result, execution.status, execution.outcome)
 
 
 def _read_message(stream: Stream, kinds: bytes) -> Reading[tuple[bytes, _Message]]:
@@ -214,21 +248,37 @@ def _format_row(execution: _Execution, message: _Message) -> str:
     return shorten(", ".join(shown) + ", …" * (len(values) > len(shown)), VALUE_CHARS_MAX)
 
 
-def _record_outcome(execution: _Execution, kind: bytes, message: _Message) -> bool:
-    """Record how a statement ended, and return whether the server is closing the connection."""
+def _record_error(execution: _Execution, message: _Message) -> None:
+    fields = {each[:1]: each[1:] for each in message.getvalue().split(b"\0")}
+    severity = format_value(fields.get(b"V", b"ERROR"))
+    text = format_value(fields.get(b"M", b""))
+    code = format_value(fields.get(b"C", b""))
+    # The message can quote the masked value, except that a violated constraint's message has only names.
+    if MASK in execution.request.text and not code.startswith(_CONSTRAINT_VIOLATIONS):
+        text = re.sub(r'".*', MASK, text)
+    execution.status = f"{severity} {code}"
+    execution.result = f"{severity}: {text}"
+    execution.outcome = "refused" if severity == "ERROR" else "failed"  # after any other, the connection closes
+
+
+def _record_outcome(execution: _Execution, kind: bytes, message: _Message) -> None:
+    """Record how a statement ended. A simple query can have several, and is empty only if all of them are."""
     if kind == b"E":
-        fields = {each[:1]: each[1:] for each in message.getvalue().split(b"\0")}
-        severity, text = fields.get(b"V", b"ERROR"), format_value(fields.get(b"M", b""))
-        code = format_value(fields.get(b"C", b""))
-        # The message can quote the masked value, except that a violated constraint's message has only names.
-        if MASK in execution.request.text and not code.startswith(_CONSTRAINT_VIOLATIONS):
-            text = re.sub(r'".*', MASK, text)
-        execution.status = f"{format_value(severity)} {code}"
-        execution.result, execution.is_error = f"{format_value(severity)}: {text}", True
-        return severity != b"ERROR"
+        _record_error(execution, message)
+        return
     status = format_value(message.read_string()) or ("more rows" if kind == b"s" else "OK")
+    if status == "ROLLBACK" and _COMMIT.fullmatch(execution.request.shape):
+        execution.outcome = "refused"
+    elif _has_found_data(status, execution.row):
+        execution.outcome = "ok"
     if count := re.fullmatch(r"(?:SELECT|FETCH) (\d{1,20})", status):
         status = format_count(int(count[1]), "row")
-    execution.status, execution.result = status, f"{status}: {execution.row}" if execution.row else status
+    execution.status = status
+    execution.result = f"{status}: {execution.row}" if execution.row else status
     execution.row = ""
-    return False
+
+
+def _has_found_data(status: str, first_row: str) -> bool:
+    # A function that fetches a job, as in Procrastinate, returns a row of NULLs if there is none.
+    has_only_nulls = set(first_row.split(", ")) - {"…"} == {"NULL"}
+    return not (has_only_nulls or _NO_ROWS.fullmatch(status) or _FRAMING.fullmatch(status))

@@ -6,7 +6,7 @@ import re
 from collections import deque
 from typing import Final, NamedTuple
 
-from cluster.net.decoding.model import Reporter, Request, check_backlog
+from cluster.net.decoding.model import Outcome, Reporter, Request, check_backlog
 from cluster.net.decoding.redis_commands import describe_command, format_arguments
 from cluster.net.decoding.stream import Reading, Stream
 from cluster.net.decoding.values import format_value, is_secret_name
@@ -21,6 +21,8 @@ _INLINE_WORD = re.compile(rb""""((?>[^"\\]|\\.)*+)"|'([^']*)'|(\S+)""")
 _QUOTED_ARGUMENTS = re.compile(rb"(?s)(?<!\w)['`].*")  # an error can repeat a password
 _SUBSCRIPTION = re.compile(rb"[ps]?(?:un)?subscribe")
 _ROUTINE = ("AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "QUIT", "READONLY", "SELECT")
+_FRAMING = ("DISCARD", "MULTI", "UNWATCH", "WATCH")
+_BLOCKING = re.compile(r"B[LRZ]M?(?:POP|MOVE)\w*|XREAD\w*|WAIT\w*")
 _UNPAIRED = ("MONITOR", "PSYNC", "SYNC")  # afterwards, the server's data no longer consists of one reply per command
 
 
@@ -31,6 +33,9 @@ class _Value(NamedTuple):
     items: list[bytes]  # the first strings and numbers
     total: int
     error: bytes  # the first, since EXEC returns errors among its results
+
+
+_NIL: Final = _Value(b"+", [b"nil"], 1, b"")
 
 
 class _Pending(NamedTuple):
@@ -71,7 +76,13 @@ class RedisDecoder:
         elif self._queued is not None and shape not in self._queued and len(self._queued) < _ITEMS_MAX:
             self._queued.append(shape)
         check_backlog(self._pending)
-        request = self._reporter.report_request(text + " …" * (total > len(words)), shape, name in _ROUTINE)
+        request = self._reporter.report_request(
+            f"{text} …" if total > len(words) else text,
+            shape,
+            is_routine=name in _ROUTINE,
+            is_framing=name in _FRAMING or self._queued is not None,  # a queued command runs only with its `EXEC`
+            blocks="yes" if _BLOCKING.fullmatch(name) else "no",
+        )
         secret_name = "secret" if name == "ACL" else next(filter(is_secret_name, request.text.split()), "")
         self._pending.append(_Pending(request, name.lower().encode(), total - 1, secret_name))
         return True
@@ -118,7 +129,14 @@ class RedisDecoder:
             result, status = ", ".join(format_arguments(value.items, "" if is_count else secret_name)), "<value>"
             if value.marker in _ITEMS_PER_ENTRY:
                 result = f"[{result}{', …' * (value.total > len(value.items))}]"
-        self._reporter.end_response(request, result, status, bool(value.error))
+        self._reporter.end_response(request, result, status, _classify_reply(name, value))
+
+
+def _classify_reply(command: bytes, value: _Value) -> Outcome:
+    is_aborted = command == b"exec" and value == _NIL  # a watched key has changed
+    if value.error or is_aborted:
+        return "refused"
+    return "empty" if value.items.count(b"nil") == value.total else "ok"
 
 
 def _read_value(stream: Stream) -> Reading[_Value]:
@@ -131,7 +149,7 @@ def _read_value(stream: Stream) -> Reading[_Value]:
         remaining -= 1
         if marker == b"_" or (marker in (b"$", b"*") and item == b"-1"):
             if marker == first and not remaining and not total:
-                return _Value(b"+", [b"nil"], 1, b"")
+                return _NIL
             item = b"nil"
         elif marker in _ITEMS_PER_ENTRY:
             if not item.isdigit() or (marker == b"|" and first != b"|"):

@@ -34,6 +34,7 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.own.options import remove_options
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row, format_rows, list_rows, script_rows, unchecked_rows, verdict_row, warning_rows
+from tui.cli.work_report import work_rows
 
 _SEEDS_SHOWN_MAX = 8
 _FAULTS_SHOWN_MAX = 8
@@ -188,6 +189,7 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
         rows.append(
             ("outage", f"seed {totals.outage_seed}: no {outage.operation} succeeded for {length}, during {faults}")
         )
+    rows = [(label, report.name_servers(text) if label == "struck" else text) for label, text in rows]
     return rows + _state_check_rows([*kind_of(report.plan.options.servers).checks, *totals.state_checks])
 
 
@@ -265,13 +267,13 @@ def _summary_rows(totals: ProgramTotals, *, has_messages: bool, is_adaptive: boo
         yield "length", f"{' to '.join(lengths)} s per seed"
         for reason, count in totals.extensions.items():
             yield "", f"{format_count(count, 'seed')} waited {_AWAITED[reason]}"
-    if totals.answered and not totals.operations:
-        yield "requests", f"{totals.answered:,} answered"
-    else:
+    if totals.operations or not totals.work:
         yield "operations", f"{totals.operations:,} invoked, {totals.succeeded:,} succeeded"
     if has_messages:
         yield "messages", f"{totals.messages:,} sent, {totals.dropped:,} dropped"
     yield "faults", ", ".join(f"{count:,} {kind}" for kind, count in sorted(totals.faults.items())) or "none"
+    if totals.work:
+        yield from work_rows(totals.work)
     if totals.leader_changes is not None:
         yield "leader", f"changed in {totals.leader_changes:,} of {format_count(totals.seed_count, 'seed')}"
     yield "trace hash", totals.trace_hash

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import textwrap
 from collections.abc import Callable, Iterator
 
 from cluster.causes.own.failure_story.model import FailureStory
@@ -34,13 +33,12 @@ from tui.cli.lab.summary import fault_rows, format_operations, format_time, othe
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row, list_rows, script_rows, unchecked_rows
+from tui.cli.work_report import work_rows
 
 _TIME_ORIGIN_NOTE = "; script times are relative to this time, all others to lab start"
 _WARNINGS_SHOWN_MAX = 16
 _LEADERS_SHOWN_MAX = 12
 _SUSPICIONS_SHOWN_MAX = 16
-_REQUEST_KINDS_SHOWN_MAX = 8
-_SHAPE_CHARS_MAX = 60
 
 _Suspicions = list[ServerSuspicion]
 
@@ -118,7 +116,7 @@ def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
         *[("(manual)", f"{each.text}, at {format_time(reporter, each.at_us)}") for each in view.traffic.interventions],
         *_warning_rows(report),
         *([("operations", format_operations(reporter.operations))] if has_workload else []),
-        *_request_rows(view),
+        *(work_rows(result.work) if result.work else []),
         *([("timeouts", f"{counts.timeouts}, with {counts.late} late responses")] if counts.timeouts else []),
         *([] if view.servers else [_message_row(report)]),
         *_quantile_rows(result.metrics, "latency"),
@@ -129,24 +127,8 @@ def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
         *list_rows("state", format_state_witness(view)),
         *list_rows("witness", result.witness),
         *[("note", note) for note in report.notes],
+        *([("hint", result.hint)] if result.hint else []),
     ]
-
-
-def _request_rows(view: ClusterView) -> list[Row]:
-    """List the kinds of request that went wrong, and the most frequent ones. Without any, count the opaque ones."""
-    groups = sorted(view.traffic.requests.groups.values(), key=lambda each: (-each.errors - each.losses, -each.count))
-    if not groups:
-        return [("requests", f"{view.traffic.counts.answered:,} answered")] if view.lab and view.lab.checks else []
-    texts = [
-        f"{each.count:,} from {each.caller} to {view.name_of(each.newest.target)}"
-        + (f", {format_count(each.errors, 'error')}" if each.errors else "")
-        + (f", {each.losses:,} without a response" if each.losses else "")
-        + f": {textwrap.shorten(each.newest.shape, _SHAPE_CHARS_MAX, placeholder=' …')}"
-        for each in groups[:_REQUEST_KINDS_SHOWN_MAX]
-    ]
-    if others := groups[_REQUEST_KINDS_SHOWN_MAX:]:
-        texts.append(f"{sum(each.count for each in others):,} of {format_count(len(others), 'other kind')}")
-    return list_rows("requests", texts)
 
 
 def _verdict_row(report: UserNodeReport) -> Row:

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.processes import describe_process
 from cluster.causes.own.failure_story.records import Operation, StoryRecords
+from cluster.causes.own.failure_story.recovery import describe_dead_kind
 from cluster.causes.own.missed_writes import list_missed_writes
 from cluster.core.types import MS
 from cluster.telemetry.check_names import NO_CRASHES, display_check
@@ -44,6 +45,8 @@ def describe_violation(records: StoryRecords, view: ClusterView, status: CheckSt
         # A bare ID or number says nothing without the check's name.
         is_sentence = " " in status.evidence.partition("(")[0].strip()
         return FailureStory(check, status.evidence if is_sentence else f"{check}: {status.evidence}", (line,))
+    if status.detail and status.detail.stalled:
+        return describe_dead_kind(records, view, status, status.detail.stalled)
     operations = records.list_operations()
     if (proof := records.state_violations.get(check)) and proof.facts:
         return describe_states(proof, operations)

@@ -7,6 +7,7 @@ events, because the causes of a failure are sought among the faults that it inje
 from __future__ import annotations
 
 import heapq
+import itertools
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -21,8 +22,10 @@ from cluster.commands.script import ScriptLine
 from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.application.aims import Aim, Aims, list_candidates
+from cluster.external.application.faults import NEMESIS
+from cluster.external.application.patterns import Pattern
 from cluster.external.checking.checkers import UserNodeCheckers
-from cluster.external.checking.partition_tracker import NEMESIS
 from cluster.external.protocol.control import Response, RunCommand
 from cluster.external.protocol.outbox import Clock
 from cluster.external.sim.disk.machine import CRASH_AIMS, CrashAim
@@ -107,7 +110,7 @@ class CommandRunner(Generic[_StrikerT]):
 
     Attributes:
         injected: The faults that began, with their targets resolved to nodes.
-        aimed: The faults that wait for a request. The run of servers must `strike` or `give_up` each.
+        aimed: The faults that wait for a request in `aims`. The run of servers must `strike` or `give_up` each.
         actions: Set by a run of servers. Message nodes have no command that needs it.
     """
 
@@ -122,6 +125,7 @@ class CommandRunner(Generic[_StrikerT]):
         events: EventHub,
         clock: Clock,
         create_striker: Callable[[ProgramSetup, Callable[[ScriptLine], int], Callable[[int], None]], _StrikerT],
+        aims: Aims | None = None,
     ) -> None:
         self._setup = setup
         self._engine = engine
@@ -142,7 +146,9 @@ class CommandRunner(Generic[_StrikerT]):
         self._began_us: Micros = 0
         self._expectations: dict[ExpectationCheck, Execution] = {}
         self._waiting_crashes: list[_WaitingCrash] = []
-        self.aimed: list[AimedFault] = []
+        self._aims = aims
+        self._aim_ids = itertools.count()
+        self.aimed: dict[Aim, AimedFault] = {}
         self.results = ScriptResults(self._script)
         self.injected: list[ScriptLine] = []
         self._injected_indexes: dict[int, int] = {}  # by fault ID
@@ -245,8 +251,8 @@ class CommandRunner(Generic[_StrikerT]):
 
     def _repair(self, command: model.Repair, roster: Roster, execution: Execution) -> CommandResult:
         if command == model.Heal() and not execution.is_random:
-            for aimed in [each for each in self.aimed if not each.execution.is_random]:
-                self.give_up(aimed, "a 'heal' came before its request")
+            for aim in [each for each in self.aimed if not each.is_random]:
+                self.give_up(aim, "a 'heal' came before its request")
         if isinstance(command, model.Heal):
             command = replace(command, ids=self._resolve_ids(command.ids, execution))
         response = self.faults.repair(command, roster, self._name_issuer(execution), self._cancel_repeated)
@@ -257,10 +263,9 @@ class CommandRunner(Generic[_StrikerT]):
     ) -> CommandResult | None:
         """Return None if the fault waits for a request or a crash point."""
         if isinstance(command, model.LoseResponse) or (isinstance(command, model.Aimable) and command.after):
-            if not any(each.execution.line == execution.line for each in self.aimed):  # an `every` waits only once
-                # The request chooses the node, since a random one might never send it.
-                aimed = replace(command, targets=("all",)) if command.has_random_target else command
-                self.aimed.append(AimedFault(aimed.resolved(roster), execution))
+            is_waiting = any(each.execution.line == execution.line for each in self.aimed.values())
+            if not is_waiting:  # an `every` waits only once
+                self.arm(replace(command, targets=list_candidates(command)).resolved(roster), execution)
             return None
         # A server's strike after a write must not wait. `PointStriker` has the crashes that do.
         has_crash_points = self._setup.simulates_disk and kind_of(self._setup.options.servers).has_crash_points
@@ -342,14 +347,17 @@ class CommandRunner(Generic[_StrikerT]):
 
     # ---- aimed faults -----------------------------------------------------------------------------------------------
 
-    def aim_strike(self, line: ScriptLine) -> AimedFault:
-        """Let a random fault wait for its request."""
-        self._execute(Execution(line.at_us, 0, line, is_random=True))
-        return self.aimed[-1]
+    def arm(self, command: model.Aimable, execution: Execution) -> Aim:
+        """Let a fault, whose targets are resolved, wait for its request."""
+        assert self._aims is not None, "`parse_commands` rejects `after` for message nodes"
+        aim = Aim(next(self._aim_ids), command.verb, command.targets, Pattern.parse(command.after), execution.is_random)
+        self._aims.arm(aim)
+        self.aimed[aim] = AimedFault(command, execution)
+        return aim
 
-    def strike(self, aimed: AimedFault, node: NodeId) -> bool:
+    def strike(self, aim: Aim, node: NodeId) -> bool:
         """Begin a fault on the target that has sent its request. Return whether it has begun."""
-        self.aimed.remove(aimed)
+        aimed = self.aimed.pop(aim)
         execution = aimed.execution
         command = replace(aimed.command, targets=(node,))
         plain = replace(command, after="")
@@ -366,8 +374,10 @@ class CommandRunner(Generic[_StrikerT]):
         self._record_result(execution, result)
         return result.outcome is CommandOutcome.DONE
 
-    def give_up(self, aimed: AimedFault, reason: str) -> None:
-        self.aimed.remove(aimed)
+    def give_up(self, aim: Aim, reason: str) -> None:
+        assert self._aims is not None
+        self._aims.disarm(aim)
+        aimed = self.aimed.pop(aim)
         self._record_result(aimed.execution, CommandResult(CommandOutcome.CANCELLED, reason))
 
     # ---- expectations -----------------------------------------------------------------------------------------------

@@ -14,7 +14,7 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.external.checking.recovery import RECOVERY_MAX_US
+from cluster.external.application.recovery import RECOVERY_MAX_US
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
@@ -24,6 +24,7 @@ from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.traffic import ClientOutage
 from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.work import Work
 
 BREAKPOINT_NOTE: Final = "breakpoint"
 DEAD_THREAD_NOTE: Final = "dead thread"
@@ -109,6 +110,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         risky_points: See `PointStriker.count_strikes`.
         dead_thread, checks: See `qualify_pass`.
         answered: See `TrafficCounted`.
+        work: See `RunChecked`.
     """
 
     setup: ProgramSetup
@@ -165,6 +167,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     dead_thread: str = ""
     checks: frozenset[str] = frozenset()
     answered: int = 0
+    work: Work | None = None
 
     def find(self, kind: tuple[str, str]) -> Finding | None:
         """Return the finding of this kind. A vacuous run has one of the kind `(UNKNOWN, VACUOUS)`."""

@@ -30,7 +30,6 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.checking.checkers import AVAILABILITY, NO_CRASHES, PROTOCOL, RECOVERY, UserNodeCheckers
 from cluster.external.checking.final_result import FinalResult
-from cluster.external.checking.revisions import RevisionCheck
 from cluster.external.protocol import control
 from cluster.external.protocol.outbox import Clock
 from cluster.external.router.invariant_files import load_invariants
@@ -112,10 +111,8 @@ class Run(ABC):
             invariant.is_in_sweep = launcher.is_in_sweep
         self._events = EventHub()
         self._checkers = UserNodeCheckers(
-            setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us
+            setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us, launcher.servers
         )
-        # The setup only outlines the servers, without the effects of their actions.
-        self._checkers.revisions = RevisionCheck(launcher.kind.servers, is_simulated=True)
         self._checkers.allows_idle_partitions = setup.is_explored or (launcher.kind.is_application and not setup.script)
         self._events.listen(self._checkers.handle_event)
         self._events.listen(self._record_violation)
@@ -364,6 +361,8 @@ class Run(ABC):
                     self._events.emit(event)
                     if isinstance(event, NodeReady):
                         self._nodes.mark_ready(event.node)
+                case control.WorkCounted(work=work):
+                    self._checkers.work = work
                 case control.Problem():
                     self._handle_problem(report)
                 case control.Response() if report.request_id == _FINISH_REQUEST:
@@ -415,6 +414,7 @@ class Run(ABC):
             dropped=view.traffic.counts.dropped,
             succeeded=self._checkers.stats.counts["ok"],
             answered=view.traffic.counts.answered,
+            work=view.traffic.result.work if view.traffic.result else None,
             started=tuple(self._started),
             cited=self._invocations.select(cited),
             related=self._invocations.select(cited | self._invocations.find_writes(cited)),

@@ -24,7 +24,7 @@ from cluster.causes.own.diagnosis import UNRECOVERED, Cause, Diagnosis
 from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
-from cluster.external.checking.recovery import RECOVERY_MAX_US
+from cluster.external.application.recovery import RECOVERY_MAX_US
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome

@@ -92,6 +92,7 @@ class ProgramReport(Report, kw_only=True):
             "dropped": totals.dropped,
             "operations": totals.operations,
             "succeeded": totals.succeeded,
+            **(totals.work.document() if totals.work else {}),
             "faults": dict(totals.faults),
             **({"coverage": msgspec.to_builtins(self.coverage)} if self.coverage else {}),
             "outages": msgspec.to_builtins(list(totals.worst_outages)),

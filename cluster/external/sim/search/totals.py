@@ -27,6 +27,7 @@ from cluster.telemetry.script.results import RENUMBERED_NOTE, list_line_notes
 from cluster.telemetry.script.schedule import executed_command
 from cluster.telemetry.traffic import ClientOutage
 from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.work import Work
 
 _GROUPS_MAX = 20
 # Beyond so many groups of one kind, a failure that only needs more than one of them is probably the same bug.
@@ -133,7 +134,7 @@ class ProgramTotals(BaseTotals):
 
     operations: int = 0
     succeeded: int = 0
-    answered: int = 0
+    work: Work | None = None
     dropped: int = 0
     verdicts: dict[Verdict, SeedsWith] = msgspec.field(default_factory=dict)
     warnings: dict[str, SeedsWith] = msgspec.field(default_factory=dict)
@@ -238,7 +239,6 @@ class ProgramTotals(BaseTotals):
         self.violating_seeds += bool(findings)
         self.operations += len(outcome.started)
         self.succeeded += outcome.succeeded
-        self.answered += outcome.answered
         self.dropped += outcome.dropped
         self.verdicts.setdefault(outcome.verdict, SeedsWith(seed, outcome.reason)).count += 1
         if _sum_durations(outcome.outages) > _sum_durations(self.worst_outages):
@@ -284,6 +284,8 @@ class ProgramTotals(BaseTotals):
     def _merge_coverage(self, outcome: ProgramOutcome) -> None:
         setup = outcome.setup
         self.next_seed = setup.seed + 1
+        if outcome.work:
+            self.work = (self.work or Work()).merge(outcome.work)
         self.situations.update(outcome.situations)
         self.milestones.update(outcome.milestones)
         self.triggered.update(outcome.triggered)

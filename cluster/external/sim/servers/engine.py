@@ -18,6 +18,7 @@ from cluster.commands.grammar import parse
 from cluster.commands.targets import CLIENT
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.external.application.work import WorkTally
 from cluster.external.clients.generator import Generator
 from cluster.external.programs.crash_logs import trace_error
 from cluster.external.protocol import control
@@ -100,6 +101,7 @@ class ServerEngine:
             servers=sandbox.servers,
             checks=sandbox.checks,
         )
+        self.tally = WorkTally(sandbox.servers)
         self.cluster = ServerCluster(
             spec,
             loop.clock,
@@ -107,6 +109,7 @@ class ServerEngine:
             self._tasks,
             create_rng,
             create_generator,
+            tally=self.tally,
             invariants=invariants,
             list_ports=self.network.list_ports,
             list_udp_ports=partial(self.network.list_ports, protocol="udp"),

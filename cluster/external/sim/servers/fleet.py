@@ -13,8 +13,8 @@ from typing import Final
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.checking.exit_policy import RESTART_DELAY_US, ExitPolicy
-from cluster.external.programs.crash_logs import build_exit, explain_startup_error, trace_error
+from cluster.external.application.exits import RESTART_DELAY_US, ExitPolicy
+from cluster.external.programs.crash_logs import build_exit, ends_with_stack_trace, explain_startup_error, trace_error
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.router.launcher import create_files, empty_directory, prepare_cwd
 from cluster.external.sim.disk.machine import CrashReporter, Machine, list_first
@@ -167,9 +167,12 @@ class ServerFleet:
         for member in self._drivers:
             self._initialize(member)
 
-    def list_awaited(self) -> list[Server]:
-        """Return the drivers that must finish, and are still running."""
-        return [each.server for each in self._drivers if each.server.is_awaited and (each.program or each.initializer)]
+    def is_running(self, node: NodeId) -> bool:
+        member = self._members[node]
+        return bool(member.program or member.initializer)
+
+    def stays_down(self, node: NodeId) -> bool:
+        return not self.is_running(node) and not self._is_restarting(self._members[node])
 
     def stop_drivers(self) -> None:
         """Send each driver its stop signal. `are_ready` is false until all have exited."""
@@ -332,13 +335,13 @@ class ServerFleet:
     def _apply_exit_policy(
         self, member: _Member, exit: UnexpectedExit, text: str, split: str, *, is_damaged: bool
     ) -> None:
-        hint = self._exits.explain_rejection(member.server, exit, list(member.log_tail))
-        if hint is not None:
+        action, hint = self._exits.decide(exit, has_stack_trace=ends_with_stack_trace(list(member.log_tail)))
+        if action == "fail":
             hint = "" if is_damaged and member.server.on_exit == "fail" else hint
             detail = ViolationDetail(exit=exit, hint=split if split and exit.crashed else hint)
             text += f" ({hint})" if hint else ""
             self._engine.outbox.report_problem(exit.process, "crash", text, ProblemKind.CRASH, detail)
-        elif member.server.is_finished_by(exit.exit_code):
+        elif action == "finish":
             member.has_finished = True
         else:
             member.awaits_restart = True

@@ -48,6 +48,7 @@ class Network:
         self._bindings = defaultdict[tuple[str, Address, bool], list[Binding]](list)  # True for TCP
         self._last_owners: dict[tuple[Address, bool], str] = {}
         self._endpoints: list[Endpoint] = []
+        self.on_connect: Callable[[Endpoint], None] = lambda _: None  # for the calling end of each connection
         self._check_timeouts()
 
     def bind(self, binding: Binding) -> None:
@@ -90,6 +91,7 @@ class Network:
         links = self.wires.links.get_both(machine, self._route(machine, destination, is_tcp=True))
         endpoint = Endpoint(self.wires, links, receiver)
         self._endpoints.append(endpoint)
+        self.on_connect(endpoint)
         endpoint.connect(partial(self._accept, links, source, destination))
         return endpoint
 

@@ -20,14 +20,12 @@ from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.checking.recovery import RECOVERY_MAX_US
+from cluster.external.application.recovery import allow_recovery_us
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.workloads.base import Client, Operation
 from cluster.external.workloads.lin_kv import build_read, parse_key_or_value
 from cluster.telemetry.history_line import INVALID_RESPONSE, HistoryLine
 
-WAIT_MAX_US: Final[Micros] = 3_600 * SECOND
-_READY_TIMEOUTS: Final = 3  # a restart, an election and a replay of the log can each take as long as the first start
 _INTERVAL_S: Final = 2
 _INIT_S: Final = 0.1  # enough for most adapters, whose first read then precedes any idle timeout
 _SECOND_ATTEMPT_MIN_US: Final[Micros] = 10 * SECOND  # for a few requests, each of which may time out
@@ -61,7 +59,7 @@ def choose_wait_us(ready_timeout_us: Micros, faults: Sequence[ScriptLine], ended
         elif isinstance(command, model.Drift):
             delay_us = round(delay_us * max(1, command.factor))
         extra_us = max(extra_us, delay_us)
-    return max(RECOVERY_MAX_US, _READY_TIMEOUTS * ready_timeout_us) + extra_us
+    return allow_recovery_us(ready_timeout_us, extra_us)
 
 
 def find_lasting_fault(faults: Sequence[ScriptLine]) -> str:

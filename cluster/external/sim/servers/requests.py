@@ -9,7 +9,6 @@ which gives the same run. The line still finds its request after shrinking has m
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
 from typing import Final
@@ -18,12 +17,16 @@ from msgspec.structs import replace
 
 from cluster.commands import model
 from cluster.commands.script import ScriptLine
+from cluster.commands.targets import CLIENT
 from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.application.aims import WRITES_MAX, Aim, Aims, Strike
+from cluster.external.application.patterns import Pattern, Write
+from cluster.external.application.requests import Exchange, RequestLog
+from cluster.external.application.work import Route
 from cluster.external.checking.idle_faults import IdleFaults
-from cluster.external.protocol.outbox import Clock
-from cluster.external.proxy.requests import RequestLog, RequestReader, Write, describe_miss
-from cluster.external.sim.run.commands import AimedFault, CommandRunner
+from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import MISSED_POINT_NOTE
+from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.strikes import ServerStriker, find_warm_up_us
 from cluster.external.sim.servers.tcp import Endpoint
@@ -32,16 +35,17 @@ from cluster.external.targets import kind_of
 from cluster.server_file.model import ServerFile
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.script.schedule import executed_command
-from cluster.telemetry.traffic import CrashObserved
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded
+from cluster.telemetry.script.schedule import Execution, executed_command
+from cluster.telemetry.traffic import ALL_CLIENTS, CrashObserved
 
 # The verb that each kind of random fault contributes. A partition that begins during a request loses its response too.
 _VERBS: Final = {"pause": "pause", "crash": "crash", "partition": "lose-response"}
-_SHAPES_MAX: Final = 1_000  # a plain word in a key or a path makes a new shape
 # A library sends many shapes only when it starts. Waiting for several at once wastes less of a run on those.
 _SHAPES_PER_CANDIDATE: Final = 5
 _PATIENCE_US: Final[Micros] = SECOND  # for the chosen shapes, which may never come again
 _LEAD_MAX_US: Final[Micros] = SECOND  # how much sooner a request can come in a shrunk run
+_FRUITFUL_CHANCE: Final = 0.9  # of waiting for a poll that finds work; an empty one only tests the reconnection
 _CRASH_MS: Final = (100, 600)
 _PAUSES_MS: Final = (1_500, 3_000, 6_000)  # longer than the usual request timeouts, and than short leases
 # Just over the usual leases of 30 s, 1 and 2 minutes. Such a pause makes a run several times as costly, so each run
@@ -65,11 +69,14 @@ class _Aimer:
         self._choose_at_us: Micros = find_warm_up_us(setup)
 
     def record(self, label: str) -> None:
-        if len(self._turns) < _SHAPES_MAX:
+        if len(self._turns) < WRITES_MAX:
             self._turns.setdefault(label, 0)
 
     def wants_long_pause(self, now_us: Micros) -> bool:
         return bool(self._long_pause_us) and now_us < self._horizon_us - self._long_pause_us
+
+    def choose_pattern(self, label: str, *, is_poll: bool) -> Pattern:
+        return Pattern(label, needs_data=is_poll and self._rng.chance(_FRUITFUL_CHANCE))
 
     def choose_fault(self, label: str, verbs: list[str], now_us: Micros) -> tuple[str, Micros] | None:
         """Return the verb and the length of the fault that follows this request, if any."""
@@ -108,55 +115,64 @@ class RequestStriker:
         self,
         setup: ProgramSetup,
         file: ServerFile,
+        engine: ServerEngine,
         fleet: ServerFleet,
         commands: CommandRunner[ServerStriker],
-        clock: Clock,
+        aims: Aims,
         may_strike: Callable[[NodeId], bool],
         report: Callable[[CrashObserved], None] | None,
     ) -> None:
         self._setup = setup
         self._fleet = fleet
         self._commands = commands
-        self._clock = clock
+        self._aims = aims
+        self._clock = engine.loop.clock
         self._may_strike = may_strike
         self._report = report
         self._kind = kind_of(file)
         self._aimer = _Aimer(setup)
         self._began_us: Micros | None = None
-        self._pause: Callable[[], bool] | None = None
+        self._pause: Strike | None = None
         self._chosen: list[ScriptLine] = []
-        self._sent_us = defaultdict[NodeId, dict[Write, Micros]](dict)  # when each node last sent these shapes
         self.log = RequestLog(
-            is_recording=report is not None, keeps_values=file.keeps_request_values, passwords=self._kind.list_secrets()
+            engine.tally,
+            is_recording=report is not None,
+            keeps_values=file.keeps_request_values,
+            passwords=self._kind.list_secrets(),
         )
         if file.is_application:
+            engine.network.on_connect = self._count_responses
             fleet.on_connect = self._follow
 
     def begin(self) -> None:
         self._began_us = self._clock.lab_us
 
+    def handle_event(self, event: Event) -> None:
+        if isinstance(event, FaultBegan | FaultEnded):
+            self.log.tally.handle_fault(event)
+
     def end_turn(self) -> None:
         """Pause a program that has sent its request in this turn."""
         if self._pause is not None:
             pause, self._pause = self._pause, None
-            pause()
+            self._aims.strike(pause, self._inject)
 
-    def _strike(self, aimed: AimedFault, node: NodeId, write: Write) -> bool:
-        """Return False if the fault has struck at another request meanwhile, or cannot begin."""
-        has_begun = aimed in self._commands.aimed and self._commands.strike(aimed, node)
+    def _inject(self, strike: Strike) -> bool:
+        node = strike.exchange.attempt.route.source
+        has_begun = self._commands.strike(strike.aim, node)
         if has_begun and self._report is not None:
-            self._report(CrashObserved(self._clock.lab_us, node, write.describe_point(), request=write.request))
+            point = strike.write.describe_point()
+            self._report(CrashObserved(self._clock.lab_us, node, point, request=strike.exchange.id))
         return has_begun
 
     def stop(self, idle_faults: IdleFaults) -> None:
         """Give up the faults that still wait, and report the script's lines that have never struck."""
         self._began_us = None
-        for aimed in list(self._commands.aimed):
-            labels = (write.label for node in aimed.command.targets for write in self._sent_us[node])
-            miss = describe_miss(aimed.command.after, labels)
+        for aim, aimed in list(self._commands.aimed.items()):
+            miss = self._aims.explain_miss(aim)
             if aimed.execution.is_random and aimed.execution.line not in self._chosen:
                 self._fleet.notes.setdefault(MISSED_POINT_NOTE, f"'{aimed.command.verb}' never struck: {miss}")
-            self._commands.give_up(aimed, miss)
+            self._commands.give_up(aim, miss)
         for result in self._commands.results.snapshot():
             command = executed_command(result.line.command)
             if isinstance(command, model.Aimable) and result.overall.outcome is CommandOutcome.CANCELLED:
@@ -169,32 +185,31 @@ class RequestStriker:
         lines = sorted([*parse_lines(setup, setup.faults), *self._chosen], key=lambda line: line.at_us)
         return replace(setup, faults=tuple(line.text for line in lines))
 
-    def _follow(self, endpoint: Endpoint) -> None:
-        if endpoint.incoming.source != endpoint.machine and endpoint.incoming.source in self._setup.nodes:
-            endpoint.reader = self.log.open(endpoint.machine, endpoint.incoming)
-            endpoint.on_request = partial(self._visit, endpoint.machine, endpoint.reader)
+    def _count_responses(self, endpoint: Endpoint) -> None:
+        """Count the work of the workload's clients, and of a program that calls itself. No fault is aimed at those."""
+        if endpoint.machine == CLIENT:
+            endpoint.reader = self.log.open_undecoded(Route(ALL_CLIENTS, endpoint.remote))
+        elif endpoint.machine in self._setup.nodes:
+            endpoint.reader = self.log.open_undecoded(Route(endpoint.machine, endpoint.remote))
 
-    def _visit(self, node: NodeId, reader: RequestReader, write: Write) -> None:
+    def _follow(self, endpoint: Endpoint) -> None:
+        """Decode a connection from one program to another, instead."""
+        route = Route(endpoint.machine, endpoint.remote)
+        if route.target != route.source and route.target in self._setup.nodes:
+            endpoint.reader = self.log.open(route, partial(self._visit, route.source))
+
+    def _visit(self, node: NodeId, write: Write, exchanges: list[Exchange]) -> None:
         program = self._fleet.find_program(node)
         is_stopping = program is None or program.has_exited or self._fleet.machines[node].is_struck
         if self._began_us is None or self._pause is not None or is_stopping:
             return
         now_us = self._clock.lab_us - self._began_us
-        waiting = (each for each in self._commands.aimed if node in each.command.targets)
-        aimed = next((each for each in waiting if write.matches(each.command.after)), None)
-        if aimed := aimed or self._choose(node, write, now_us):
-            strike = partial(self._strike, aimed, node, write)
-            if isinstance(aimed.command, model.Pause):
-                self._pause = strike
-            else:  # a crash waits for the response too, or else a blocking `BRPOP` would not have taken a job
-                reader.lose_response(strike)
-        sent_us, shapes = self._sent_us[node], write._replace(request=0)
-        sent_us.pop(shapes, None)
-        sent_us[shapes] = now_us
-        if len(sent_us) > _SHAPES_MAX:
-            del sent_us[next(iter(sent_us))]
+        aim = self._aims.find(node, write) or self._choose(node, write, exchanges[-1], now_us)
+        if aim is not None:
+            self._pause = self._aims.prepare(aim, write, exchanges, self._inject)
+        self._aims.record(node, write, now_us)
 
-    def _choose(self, node: NodeId, write: Write, now_us: Micros) -> AimedFault | None:
+    def _choose(self, node: NodeId, write: Write, last: Exchange, now_us: Micros) -> Aim | None:
         verbs = [verb for verb in self._aimer.verbs if verb == "lose-response" or node not in self._kind.drivers]
         if not verbs or not self._fleet.is_ready(node):
             return None
@@ -205,15 +220,23 @@ class RequestStriker:
         if not self._may_strike(node) or not (fault := self._aimer.choose_fault(label, verbs, now_us)):
             return None
         verb, for_us = fault
+        pattern = self._aimer.choose_pattern(label, is_poll=last.attempt.is_poll)
         # The line must begin to wait after the previous request that it would match.
-        previous_us = max((at_us for each, at_us in self._sent_us[node].items() if each.matches(label)), default=0)
+        previous_us = self._aims.find_last_match_us(node, pattern)
         if previous_us == now_us:
             return None
         at_us = now_us - min((now_us - previous_us) // 2, _LEAD_MAX_US)
-        duration = f" for {for_us // MS}ms" if for_us else ""
-        [line] = parse_lines(self._setup, [f'at {at_us / SECOND:.6f} {verb} {node}{duration} after "{label}"'])
+        command = _build_command(verb, node, for_us, pattern)
+        line = ScriptLine(0, at_us, command)
         self._commands.striker.rest_after(now_us + for_us)
         if for_us > self._setup.duration_us:  # a long pause extends the run, which would otherwise cut it short
             self._commands.striker.pacer.await_rejoin(now_us + for_us + _AFTER_LONG_PAUSE_US)
         self._chosen.append(line)
-        return self._commands.aim_strike(line)
+        return self._commands.arm(command, Execution(at_us, 0, line, is_random=True))
+
+
+def _build_command(verb: str, node: NodeId, for_us: Micros, pattern: Pattern) -> model.Aimable:
+    if verb == "lose-response":
+        return model.LoseResponse((node,), after=pattern.format())
+    fault_type = model.Pause if verb == "pause" else model.Crash
+    return fault_type((node,), for_us=for_us, after=pattern.format())

@@ -14,8 +14,10 @@ from msgspec.structs import replace
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId, Role
+from cluster.external.application.aims import Aims
+from cluster.external.application.ending import Runtime
+from cluster.external.application.recovery import WAIT_MAX_US
 from cluster.external.checking.checkers import RECOVERY
-from cluster.external.checking.drivers import SETTLE_US, describe_unfinished
 from cluster.external.programs.target import action_process_name
 from cluster.external.protocol import control
 from cluster.external.servers.actions import ActionLab
@@ -30,7 +32,7 @@ from cluster.external.sim.servers.crash_points import PointStriker
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
-from cluster.external.sim.servers.recovery import WAIT_MAX_US, RecoveryProbe, choose_wait_us, find_lasting_fault
+from cluster.external.sim.servers.recovery import RecoveryProbe, choose_wait_us, find_lasting_fault
 from cluster.external.sim.servers.requests import RequestStriker
 from cluster.external.sim.servers.sandbox import Sandbox
 from cluster.external.sim.servers.stated_roles import StatedRoles
@@ -95,15 +97,17 @@ class ServerRun(Run):
             engine.network.wires.log = None if self._listener is None else PacketLog(setup.nodes)
             with closing(engine):
                 self._nodes = ServerFleet(setup, engine, self._events.emit, self._report_crash, self._checkers.exits)
+                aims = Aims(engine.tally, is_old_repro=not setup.follows_requests)
                 self._commands = CommandRunner(
-                    setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker
+                    setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker, aims
                 )
                 self._points = PointStriker(
                     setup, self._nodes, self._commands, self.clock, self._report_crash, self._reach.acting
                 )
                 self._requests = RequestStriker(
-                    setup, file, self._nodes, self._commands, self.clock, self._points.may_strike, self._listener
+                    setup, file, engine, self._nodes, self._commands, aims, self._points.may_strike, self._listener
                 )
+                self._events.listen(self._requests.handle_event)
                 self._triggers = MilestoneStriker(setup, self._nodes, self._commands, loop, self._listener)
                 self._commands.striker.find_leader = self._find_leader
                 self._roles = StatedRoles(engine.states.tracker)
@@ -162,8 +166,10 @@ class ServerRun(Run):
             return self._add_recovery_witness(outcome)
         if self._recovery.hint:
             return replace(outcome, notes={**notes, "recovery": f"recovery was not checked: {self._recovery.hint}"})
-        if outcome.verdict is not Verdict.VACUOUS or outcome.reason in self._checkers.idle_faults.misses.values():
+        if outcome.verdict is not Verdict.VACUOUS or outcome.reason in self._checkers.idle_faults.describe_misses():
             return outcome
+        if (result := self._events.view.traffic.result) and result.hint:
+            return replace(outcome, hint=result.hint)
         has_waited = Extension.NO_SERVICE in outcome.extensions
         lacks_election = has_waited and self._roles.is_raft and bool(self._roles.describe_idleness())
         if lacks_election or outcome.reason == self._checkers.election_failure:
@@ -215,18 +221,23 @@ class ServerRun(Run):
                 self._engine.observe(self._commands.actions.finish(self._setup.options.init_timeout_us)).done
             )
         self._healed_us = self.clock.lab_us
-        super()._await_recovery()
         if self._launcher.kind.is_application:
-            self._end_drivers()
+            self._end_application()
+        else:
             super()._await_recovery()
 
-    def _end_drivers(self) -> None:
-        timeout_us = self._setup.options.init_timeout_us
-        self._run_until(lambda: False, self.clock.lab_us + SETTLE_US)
-        self._run_until(lambda: not self._nodes.list_awaited(), self.clock.lab_us + timeout_us)
-        for driver in self._nodes.list_awaited():
-            self._handle_problem(describe_unfinished(driver, timeout_us))
-        self._nodes.stop_drivers()
+    def _end_application(self) -> None:
+        runtime = Runtime(
+            now_us=lambda: self.clock.lab_us,
+            are_ready=lambda: self._nodes.are_ready,
+            is_running=self._nodes.is_running,
+            stays_down=self._nodes.stays_down,
+            stop_drivers=self._nodes.stop_drivers,
+            read_work=lambda: self._engine.tally.summarize(self.clock.lab_us),
+            report=self._handle_problem,
+        )
+        for wait in self._checkers.ending.list_steps(runtime, is_old_repro=not self._setup.follows_requests):
+            self._run_until(wait.until, self.clock.lab_us + wait.timeout_us)
 
     def _run_final_reads(self) -> None:
         self._read_all_data()

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.checking.checkers import SUCCESSES_MIN
+from cluster.external.application.evidence import SUCCESSES_MIN
 from cluster.external.nemesis import Nemesis
 from cluster.external.sim.run.strikes import FIRST_ROUND_WRITES, StrikeQueue
 from cluster.external.sim.servers.pacing import FAILOVER_MAX_US, SLOW_US, Pacer

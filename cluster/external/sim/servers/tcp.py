@@ -19,8 +19,8 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
+from cluster.external.application.requests import RequestReader
 from cluster.external.proxy.links import Link
-from cluster.external.proxy.requests import RequestReader, Write
 from cluster.external.sim.servers.wires import SEGMENT_BYTES, Wires
 from cluster.external.sim.setup import HOP_US
 from cluster.faults.plan import LinkFault
@@ -67,7 +67,7 @@ class Endpoint:
     Attributes:
         receiver: The socket, or None once it is closed or has failed.
         timeouts: The owner sets them.
-        reader, on_request: Set at the calling end of an application's connection, before its first write.
+        reader: Set at the calling end of an application's connection, before its first write.
     """
 
     def __init__(self, wires: Wires, links: tuple[Link, Link], receiver: Receiver) -> None:
@@ -75,9 +75,8 @@ class Endpoint:
         self._clock = wires.loop.clock
         self._link, self._return_link = self._shared_links = links
         self.machine = self._link.counters.source
-        self.incoming = self._return_link.counters
+        self.remote = self._link.fault.target  # for a caller, a port such as "n1.http"
         self.reader: RequestReader | None = None
-        self.on_request: Callable[[Write], None] = lambda _: None
         self.receiver: Receiver | None = receiver
         self.timeouts = Timeouts()
         self._peer: Endpoint | None = None
@@ -85,8 +84,6 @@ class Endpoint:
         self._segments: deque[_Segment] = deque()
         self._is_held = False
         self._has_ended = False
-        self._is_caller = False
-        self._has_request = False  # that this end has not yet answered
         self.window_bytes = WINDOW_BYTES
         self._heard_us = self._clock.lab_us
         self._lost_probes = 0
@@ -107,7 +104,6 @@ class Endpoint:
     def connect(self, accept: Callable[[], Endpoint | None]) -> None:
         """Start the handshake. When it arrives, `accept` returns the other end, or None if nothing listens."""
         self._accept = accept
-        self._is_caller = True
         self._link.counters.connections += 1
         for link in self._shared_links:
             if link.fault.cut:
@@ -122,11 +118,9 @@ class Endpoint:
                 self.apply_faults()
         if self.receiver is None:
             return
-        if self.reader and (write := self.reader.read_sent(data, self._clock.lab_us)):
-            self.on_request(write)
+        if self.reader:
+            self.reader.read_sent(data, self._clock.lab_us)
         self._link.count_read(len(data))
-        self._link.counters.responses += self._has_request
-        self._has_request = False
         self.window_bytes -= len(data)
         for fault in self._link.truncations:
             remaining = self._remaining_bytes.get(fault, fault.bytes_max or 0)
@@ -178,6 +172,8 @@ class Endpoint:
     def _detach(self) -> None:
         if self.reader and self.receiver:
             self.reader.close(self._clock.lab_us)
+            if self._accept is not None:
+                self.reader.fail_to_connect(self._clock.lab_us)
         self.receiver = None
 
     # ---- segments ---------------------------------------------------------------------------------------------------
@@ -206,7 +202,6 @@ class Endpoint:
                 if self._wires.log and segment.data:
                     loss = "" if self._peer.receiver else "closed"
                     self._wires.record(self._link, "tcp", segment.data, segment.sent_us, loss, segment.write_bytes)
-                self._peer._has_request |= self._is_caller and bool(segment.data)
                 self._peer._receive(segment)
 
     def _split(self, segment: _Segment, data: bytes) -> _Segment:
@@ -256,6 +251,8 @@ class Endpoint:
 
     def _fail(self, error: int) -> None:
         receiver = self.receiver
+        if self.reader and receiver:
+            self.reader.fail(self._clock.lab_us)
         self._vanish()
         if receiver is not None:
             receiver(b"error", error)

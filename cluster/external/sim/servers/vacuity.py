@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from cluster.core.types import SECOND, Role
-from cluster.external.checking.checkers import SUCCESSES_MIN
+from cluster.external.application.evidence import SUCCESSES_MIN
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.servers.engine import ServerEngine
 from cluster.external.sim.servers.pacing import Pacer
@@ -31,8 +31,6 @@ def suggest_next_step(
     worked at first, and then failed until the end.
     """
     setup = outcome.setup
-    if engine.sandbox.checks and engine.count_traffic().answered < SUCCESSES_MIN:
-        return f"check the addresses that the programs use, and {_READ_LOGS}; if they are just slow, raise --for"
     failures = {name: line for name, line in failures.items() if line.error != NOT_SUPPORTED}  # those are optional
     if "unsupported" in outcome.warnings:
         return "the adapter lacks an operation; add it, or choose another --workload"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.external.checking.checkers import SUCCESSES_MIN
+from cluster.external.application.evidence import SUCCESSES_MIN
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.control import HistoryBatch

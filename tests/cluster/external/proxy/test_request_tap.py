@@ -2,33 +2,34 @@
 
 from __future__ import annotations
 
+from cluster.external.application.work import Route, WorkTally
 from cluster.external.proxy import request_tap
-from cluster.external.proxy.links import LinkCounters
 from cluster.telemetry.traffic import ALL_CLIENTS
 
 
 def open_tap(monkeypatch):
     monkeypatch.setattr(request_tap, "now_us", lambda: 1)
     reports = []
-    return request_tap.RequestTap(reports.append, keeps_values=True, passwords=()), reports
+    return request_tap.RequestTap(reports.append, WorkTally(()), keeps_values=True, passwords=()), reports
 
 
 def test_rate_limit_spares_other_shapes_outcomes_and_struck_requests(monkeypatch):
     tap, reports = open_tap(monkeypatch)
-    reader = tap.log.open("n2", LinkCounters("n1", "n2"))
+    sent = []
+    reader = tap.log.open(Route("n2", "n1.http"), lambda _, exchanges: sent.extend(exchanges))
     reader.read_sent(b"GET /poll HTTP/1.1\r\n\r\n" * (request_tap.SHAPE_REQUESTS_PER_S_MAX + 5), 1)
     reader.read_sent(b"GET /pay HTTP/1.1\r\n\r\n", 1)
     tap.report()
     assert (reports[0].event.skipped, reports[0].event.records[-1].text) == (5, "GET /pay")
     reader.read_received(b"HTTP/1.1 204 OK\r\n\r\n", 2)
-    write = reader.read_sent(b"GET /poll HTTP/1.1\r\n\r\n", 2)
+    reader.read_sent(b"GET /poll HTTP/1.1\r\n\r\n", 2)
     tap.report(has_struck=True)
-    assert [record.id for record in reports[1].event.records] == [1, write.request]
+    assert [record.id for record in reports[1].event.records] == [1, sent[-1].id]
 
 
 def test_setup_steps_and_checks_are_not_reported(monkeypatch):
     tap, reports = open_tap(monkeypatch)
-    reader = tap.log.open(ALL_CLIENTS, LinkCounters("n1", ALL_CLIENTS))
+    reader = tap.log.open(Route(ALL_CLIENTS, "n1.http"), lambda *_: None)
     for path in ("setup", "work", "check"):
         tap.logs_clients = path == "work"
         reader.read_sent(f"GET /{path} HTTP/1.1\r\n\r\n".encode(), 1)

@@ -100,7 +100,7 @@ def test_run_is_vacuous_if_only_the_workers_get_responses(run):
     outcome = run(describe_shop(poller + check_table("true", "true"), driver="pass"))
     assert (outcome.verdict, outcome.reason) == (
         "vacuous",
-        "no request from the drivers got a response other than an error; at least 10 are needed",
+        "no request from the drivers succeeded, and at least 10 must",
     )
 
 

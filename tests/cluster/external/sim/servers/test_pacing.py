@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
-from cluster.external.checking.checkers import SUCCESSES_MIN
+from cluster.external.application.evidence import SUCCESSES_MIN
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.plan import build_plan, choose_setup
 from cluster.external.sim.repros.repro import ProgramIdentity

@@ -1,0 +1,28 @@
+"""Describes an application that never recovered: the last success of a kind of request, and its failures since."""
+
+from __future__ import annotations
+
+from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.causes.own.failure_story.records import StoryRecords
+from cluster.core.types import SECOND
+from cluster.telemetry.events import CheckStatusChanged, FaultEnded
+from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.view import ClusterView
+from cluster.telemetry.work import StalledKind
+
+
+def describe_dead_kind(
+    records: StoryRecords, view: ClusterView, status: CheckStatusChanged, stalled: StalledKind
+) -> FailureStory:
+    kind = stalled.kind
+    subject = f"{kind.caller} to {kind.target}: {kind.shape}"
+    ends_us = (event.at_us for event in records.context if isinstance(event, FaultEnded))
+    waited_s = lab_duration_us(view, max(ends_us, default=stalled.succeeded_us), status.at_us) // SECOND
+    # A fault on any server can break the target, so the lines name all of them as suspects.
+    nodes = tuple(dict.fromkeys((stalled.nodes[1], *view.nodes)))
+    success = StoryLine(stalled.succeeded_us, "state", nodes, f"{subject} succeeds for the last time")
+    text = f"{subject} still fails, {waited_s} s after the last fault: {stalled.error}"
+    failure = StoryLine(status.at_us, "check", nodes, text, is_wrong=True, is_final=True)
+    headline = f"The application never recovered: {kind.shape} keeps failing."
+    remark = "Hint: if it is only slow to recover, raise ready_timeout."
+    return FailureStory(status.check_name, headline, (success, failure), remark)

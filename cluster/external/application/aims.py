@@ -1,0 +1,157 @@
+"""`Aims`: decides which request an aimed fault strikes, at which moment, and why it struck none.
+
+A fault such as `crash api after "COMMIT"` waits until one of its targets sends a write that matches its pattern. It
+then strikes that target alone, once, before the target can read the response:
+
+    pause                       as soon as the request is sent
+    crash, lose-response        when the response begins, so that even a blocking `BRPOP` has taken its job
+    any, with `returns data`    when the response is complete, unless it is empty; the fault then keeps waiting
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable
+from functools import partial
+from typing import Final, NamedTuple
+
+from cluster.commands import model
+from cluster.core.types import Micros, NodeId
+from cluster.external.application.patterns import Pattern, Write
+from cluster.external.application.requests import Exchange, Interception
+from cluster.external.application.work import WorkTally
+from cluster.telemetry.work import StruckRequest
+
+WRITES_MAX: Final = 1_000  # of each node; a plain word in a key or a path makes a new shape
+_LABELS_LISTED_MAX: Final = 4
+
+
+class Aim(NamedTuple):
+    """A fault that waits for its request. `verb` is "pause", "crash" or "lose-response"."""
+
+    id: int
+    verb: str
+    targets: tuple[NodeId, ...]
+    pattern: Pattern
+    is_random: bool = False
+
+
+class Strike(NamedTuple):
+    """An aim, and the request that it has found."""
+
+    aim: Aim
+    write: Write
+    exchange: Exchange
+
+
+# Injects a fault, and returns whether it has begun.
+Inject = Callable[[Strike], bool]
+
+
+def list_candidates(command: model.Aimable) -> tuple[str, ...]:
+    """Return the targets to watch. For `any`, the request chooses the node, since a random one may never send it."""
+    return ("all",) if command.has_random_target else command.targets
+
+
+class Aims:
+    """For each write, call `find`, then `prepare` if there is an aim, and then `record`."""
+
+    def __init__(self, tally: WorkTally, *, is_old_repro: bool = False) -> None:
+        self._tally = tally
+        self._matches = Pattern.matches_in_old_repro if is_old_repro else Pattern.matches
+        self.waiting: list[Aim] = []
+        self._matched: set[int] = set()  # the IDs of the waiting aims that any write has matched
+        self._counts = defaultdict[NodeId, Counter[Write]](Counter)
+        self._sent_us = defaultdict[NodeId, dict[Write, Micros]](dict)  # the least recent write is first
+
+    def arm(self, aim: Aim) -> None:
+        self.waiting.append(aim)
+
+    def disarm(self, aim: Aim) -> None:
+        self.waiting.remove(aim)
+        self._matched.discard(aim.id)
+
+    def find(self, node: NodeId, write: Write) -> Aim | None:
+        for aim in self.waiting:
+            if node in aim.targets and self._matches(aim.pattern, write):
+                return aim
+        return None
+
+    def prepare(self, aim: Aim, write: Write, exchanges: list[Exchange], inject: Inject) -> Strike | None:
+        """Arrange for `inject` to be called at the response. If the fault is due now, return it for `strike`."""
+        self._matched.add(aim.id)
+        strike = Strike(aim, write, _choose_exchange(aim.pattern, exchanges))
+        if aim.verb == "pause" and not aim.pattern.needs_data:
+            return strike
+        strike.exchange.interception = Interception(
+            begin=partial(self.strike, strike, inject),
+            needs_data=aim.pattern.needs_data,
+            loses_response=aim.verb != "pause",
+        )
+        return None
+
+    def strike(self, strike: Strike, inject: Inject) -> bool:
+        """Begin a fault. Return False if it was cancelled, has struck another request meanwhile, or cannot begin."""
+        aim = strike.aim
+        if aim not in self.waiting:
+            return False
+        self.disarm(aim)
+        if not inject(strike):
+            return False
+        attempt = strike.exchange.attempt
+        self._tally.count_strike(attempt)
+        if not aim.is_random:
+            struck = StruckRequest(
+                verb=aim.verb,
+                node=attempt.route.source,
+                pattern=aim.pattern.format(),
+                label=strike.write.label,
+                longer_word=aim.pattern.find_longer_word(strike.write),
+            )
+            self._tally.describe_strike(attempt, struck)
+        return True
+
+    def record(self, node: NodeId, write: Write, now_us: Micros) -> None:
+        sent_us = self._sent_us[node]
+        sent_us.pop(write, None)
+        sent_us[write] = now_us
+        self._counts[node][write] += 1
+        if len(sent_us) > WRITES_MAX:
+            oldest = next(iter(sent_us))
+            del sent_us[oldest]
+            del self._counts[node][oldest]
+
+    def find_last_match_us(self, node: NodeId, pattern: Pattern) -> Micros:
+        for write, sent_us in reversed(self._sent_us[node].items()):
+            if self._matches(pattern, write):
+                return sent_us
+        return 0
+
+    def has_seen_targets(self, aim: Aim) -> bool:
+        return any(self._counts[node] for node in aim.targets)
+
+    def explain_miss(self, aim: Aim) -> str:
+        """Say why a waiting fault has not struck."""
+        if not self.has_seen_targets(aim):
+            return "its target sent no request that faultline can decode (PostgreSQL, Redis or HTTP/1, without TLS)"
+        if aim.id in self._matched:
+            lack = "returned data" if aim.pattern.needs_data else "got a response"
+            return f"no later request that matched `{aim.pattern.text}` {lack}"
+        labels = Counter[str]()
+        for node in aim.targets:
+            for write, count in self._counts[node].items():
+                labels[write.label] += count
+        listed = [f"`{label}`" for label, _ in labels.most_common(_LABELS_LISTED_MAX)]
+        if len(labels) > len(listed):
+            listed.append("…")
+        sent = ", ".join(listed)
+        return f"no later request matched `{aim.pattern.text}`; without their values, its target sent {sent}"
+
+
+def _choose_exchange(pattern: Pattern, exchanges: list[Exchange]) -> Exchange:
+    """Return the request whose response decides. Once the last one has a response, all have taken effect."""
+    if pattern.needs_data:  # in a pipeline, the poll need not be the last
+        for exchange in exchanges:
+            if not exchange.request.is_framing and pattern.matches_shapes([exchange.request.shape]):
+                return exchange
+    return exchanges[-1]

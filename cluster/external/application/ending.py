@@ -1,0 +1,122 @@
+"""`Ending`: the last steps of an application's run, from the end of the faults to the last run of the checks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final, NamedTuple
+
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.application.exits import ExitPolicy
+from cluster.external.application.faults import AFTERMATH_US, FaultHistory
+from cluster.external.application.recovery import Recovery
+from cluster.external.protocol.control import Problem, ProblemKind
+from cluster.server_file.model import Server
+from cluster.telemetry.work import Work
+
+# The harm of a fault often follows its end: a resumed worker writes, or a driver retries. Drivers run so much longer.
+SETTLE_US: Final[Micros] = 2 * SECOND
+_POLL_US: Final[Micros] = 500 * MS  # in real time, the counts arrive no more often
+_STOP_US: Final[Micros] = 60 * SECOND  # a driver that ignores its stop signal is killed well before this
+
+
+class Wait(NamedTuple):
+    """Let the programs run for `timeout_us`, or `until` a condition holds."""
+
+    timeout_us: Micros
+    until: Callable[[], bool] = lambda: False
+
+
+class Runtime(NamedTuple):
+    """What real time and simulation each provide. `are_ready` ignores the programs that stay down."""
+
+    now_us: Callable[[], Micros]
+    are_ready: Callable[[], bool]
+    is_running: Callable[[NodeId], bool]
+    stays_down: Callable[[NodeId], bool]
+    stop_drivers: Callable[[], None]
+    read_work: Callable[[], Work]
+    report: Callable[[Problem], None]
+
+
+class Ending:
+    """Perform each `Wait` of `list_steps`, and then run the checks.
+
+    Attributes:
+        notes: What the run has not shown about recovery.
+        broken_driver: Describes a driver that fails every time, or is "".
+    """
+
+    def __init__(
+        self, servers: Sequence[Server], faults: FaultHistory, exits: ExitPolicy, ready_timeout_us: Micros
+    ) -> None:
+        self._servers = servers
+        self._drivers = [server for server in servers if server.is_driver]
+        self._faults = faults
+        self._exits = exits
+        self._ready_timeout_us = ready_timeout_us
+        self.notes: list[str] = []
+        self.broken_driver = ""
+
+    def list_steps(self, runtime: Runtime, *, is_old_repro: bool = False) -> Iterator[Wait]:
+        """A repro up to format 12 must not wait any longer than it did."""
+
+        def list_unfinished() -> list[Server]:
+            return [each for each in self._drivers if each.is_awaited and runtime.is_running(each.node)]
+
+        def have_drivers_exited() -> bool:
+            return not any(runtime.is_running(each.node) for each in self._drivers)
+
+        yield Wait(self._ready_timeout_us, runtime.are_ready)
+        yield Wait(SETTLE_US)
+        yield Wait(self._ready_timeout_us, lambda: not list_unfinished())
+        if not is_old_repro:
+            yield from self._await_requests(runtime)
+            yield from self._try_failing_drivers(runtime)
+        for driver in list_unfinished():
+            runtime.report(self._describe_unfinished(driver))
+        runtime.stop_drivers()
+        if not is_old_repro:
+            yield Wait(_STOP_US, have_drivers_exited)
+        yield Wait(self._ready_timeout_us, runtime.are_ready)
+
+    def _await_requests(self, runtime: Runtime) -> Iterator[Wait]:
+        """Keep the drivers running until each stalled kind of request works again, is given up, or is dead."""
+        self._exits.is_recovering = True
+        recovery = self._assess(runtime)
+        while recovery.should_wait():
+            yield Wait(_POLL_US)
+            recovery = self._assess(runtime)
+        self._exits.is_recovering = False
+        if problem := recovery.find_problem():
+            runtime.report(problem)
+        else:
+            self.notes = recovery.list_notes()
+
+    def _assess(self, runtime: Runtime) -> Recovery:
+        return Recovery(
+            runtime.read_work(),
+            self._faults,
+            runtime.now_us(),
+            self._ready_timeout_us,
+            finished=self._exits.list_ended_tables(),
+            stopped=self._find_stopped(runtime),
+        )
+
+    def _find_stopped(self, runtime: Runtime) -> str:
+        """Name a server that stays down, although requests may need it."""
+        for server in self._servers:
+            is_unneeded = server.is_driver or (self._exits.has_finished(server.node) and not server.ports)
+            if not is_unneeded and not server.is_attached and runtime.stays_down(server.node):
+                return server.name
+        return ""
+
+    def _try_failing_drivers(self, runtime: Runtime) -> Iterator[Wait]:
+        """Give a driver that has failed every time a try without any fault. A random run seldom has room for one."""
+        timeout_us = AFTERMATH_US + self._ready_timeout_us
+        yield Wait(timeout_us, lambda: not self._exits.has_doubtful_driver(runtime.now_us()))
+        self.broken_driver = self._exits.describe_broken_driver(runtime.now_us())
+
+    def _describe_unfinished(self, driver: Server) -> Problem:
+        timeout_s = self._ready_timeout_us / SECOND
+        text = f"{driver.name} was stopped, because it did not finish within {timeout_s:g} s (ready_timeout)"
+        return Problem(driver.node, ProblemKind.WARNING, text, code="unfinished driver")

@@ -1,0 +1,121 @@
+"""`Write`: the requests that a program has sent at once. `Pattern`: the text after `after`, which selects writes.
+
+A pattern matches if it occurs in the shapes (see `cluster.net.decoding`) of one write. Case, spacing and quotes do not
+matter, a number or a placeholder matches any value, and `…` stands for any text.
+
+Invariant: a write's label is a pattern that matches it, and a script line can quote it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+from cluster.commands.normalization import normalize_characters
+
+RETURNS_DATA: Final = "returns data"  # ends a pattern that skips the polls that find nothing
+
+_SHAPE_CHARS_MAX: Final = 60  # for each request in a story's line
+_LABEL_SHAPES_MAX: Final = 3
+_COMMITS: Final = ("COMMIT", "END")  # alone, they do not say which transaction they end
+_COMMIT_WORD: Final = re.compile(r"(?i)\bcommit\b")
+_DATA_SUFFIX: Final = re.compile(r"(?i)\s+returns\s+data$")
+_IGNORED: Final = re.compile(r"""[\s"']+""")
+_VALUES: Final = re.compile(r"(?:\$?\b\d+\b|%s|\?)(?:\s*,\s*(?:\$?\d+\b|%s|\?))*")  # a shape has one `?` for a list
+_WORD: Final = re.compile(r"[^\W\d]\w*")
+_HEALTH_CHECK_OF_OLD_REPROS: Final = re.compile(r"(?:GET|HEAD) \S*/(?:health|ready|live|ping)z?/?")
+
+
+class Write(NamedTuple):
+    """`sent` has the distinct shapes of the requests, and `shapes` those that name the write best."""
+
+    shapes: tuple[str, ...]
+    sent: tuple[str, ...]
+
+    @classmethod
+    def build(cls, shapes: Sequence[str], previous: Write | None = None) -> Write:
+        """`previous` is the write before this one on the same connection."""
+        sent = tuple(dict.fromkeys(shapes))
+        if sent[-1].startswith("EXEC"):  # its shape lists the commands of its transaction
+            return cls(sent[-1:], sent)
+        if previous and sent[0].upper().rstrip(";") in _COMMITS:
+            return cls((previous.shapes[-1], *sent), sent)
+        return cls(sent, sent)
+
+    @property
+    def label(self) -> str:
+        shapes = [_shorten(shape) for shape in self.shapes]
+        if len(shapes) > _LABEL_SHAPES_MAX:
+            shapes = [*shapes[: _LABEL_SHAPES_MAX - 1], "…", shapes[-1]]
+        label = normalize_characters("; ".join(shapes))
+        return label.replace('"', "'").strip()  # a script has it between double quotes
+
+    def describe_point(self) -> str:
+        return f"between sending `{self.label}` and reading the response"
+
+
+class Pattern(NamedTuple):
+    text: str
+    needs_data: bool = False
+
+    @classmethod
+    def parse(cls, after: str) -> Pattern:
+        text, suffix_count = _DATA_SUFFIX.subn("", after)
+        return cls(text, needs_data=bool(suffix_count))
+
+    def format(self) -> str:
+        return f"{self.text} {RETURNS_DATA}" if self.needs_data else self.text
+
+    def matches(self, write: Write) -> bool:
+        return self.matches_shapes(write.shapes) or self.matches_shapes(write.sent)
+
+    def matches_shapes(self, shapes: Sequence[str]) -> bool:
+        text = "; ".join(shapes)
+        # The commonest pattern also occurs in `BEGIN ISOLATION LEVEL READ COMMITTED` and in `SET committed_at = ?`.
+        if _simplify(self.text) == "commit":
+            return bool(_COMMIT_WORD.search(text))
+        return self._occurs_in(text)
+
+    def matches_in_old_repro(self, write: Write) -> bool:
+        """Match as in the repros up to format 12, whose faults must strike the same requests again."""
+        text = "; ".join(write.shapes)
+        return self._occurs_in(text) and not _HEALTH_CHECK_OF_OLD_REPROS.fullmatch(text)
+
+    def _occurs_in(self, text: str) -> bool:
+        rest = _simplify(text)
+        parts = _simplify(self.text).replace("...", "…").replace(";…;", "…").split("…")
+        for part in parts:
+            index = rest.find(part)
+            if index < 0:
+                return False
+            rest = rest[index + len(part) :]
+        return True
+
+    def find_longer_word(self, write: Write) -> str:
+        """Return the word of a matching write of which the pattern has only a part, such as `HSET` for `SET`, or ""."""
+        words: dict[str, str] = {word.casefold(): word for word in _WORD.findall(" ".join(write.shapes + write.sent))}
+        for wanted in _WORD.findall(_VALUES.sub(" ", self.text.casefold())):
+            if wanted in words:
+                continue
+            for folded, word in words.items():
+                if wanted in folded:
+                    return word
+        return ""
+
+
+@lru_cache(maxsize=1_024)
+def _simplify(text: str) -> str:
+    return _IGNORED.sub("", _VALUES.sub("?", normalize_characters(text).casefold()))
+
+
+def _shorten(shape: str) -> str:
+    if len(shape) <= _SHAPE_CHARS_MAX:
+        return shape
+    start = shape[:_SHAPE_CHARS_MAX].rsplit(" ", 1)[0]
+    if " " in start:
+        return f"{start} …"
+    # `POST …` would name every long path, so the second word stays whole.
+    words = shape.split(" ", 2)
+    return shape if len(words) <= 2 else f"{words[0]} {words[1]} …"

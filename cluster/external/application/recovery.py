@@ -1,0 +1,161 @@
+"""`Recovery`: decides whether a stalled kind of request is dead, or whether it is worth waiting longer.
+
+A kind is *dead* if its requests have kept failing for as long as a correct application may take to recover. To fail
+means a 5xx status, no response or no connection. A refusal, such as 409, shows that the application is alive.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster.core.types import SECOND, Micros
+from cluster.external.application.faults import FaultHistory
+from cluster.external.application.work import RECURRING_MIN
+from cluster.external.protocol.control import Problem, ProblemKind
+from cluster.telemetry.violations import ViolationDetail
+from cluster.telemetry.work import StalledKind, Work
+from cluster.text.phrases import format_count
+
+# A correct service can need several rounds of backoff to recover, but not this long.
+RECOVERY_MAX_US: Final[Micros] = 60 * SECOND
+WAIT_MAX_US: Final[Micros] = 3_600 * SECOND
+_READY_TIMEOUTS: Final = 3  # a restart, an election and a replay of the log can each take as long as the first start
+_FAILURES_MIN: Final = 2  # one can be the stale connection that any pool finds after a fault
+_RETRY_US: Final[Micros] = 6 * SECOND  # a caller that retries at all usually does so within 5 s at first
+_TIMEOUT_US: Final[Micros] = 32 * SECOND  # a caller that has a timeout at all usually has one of up to 30 s
+_MISSED_INTERVALS: Final = 3  # after which a kind is no longer just rare
+# A correct application may need an operator after these. After a wrong clock, a lease can stay valid for any time.
+_LASTING_FAULTS: Final = {
+    "action": "an action",
+    "wipe": "a wipe",
+    "disk": "a disk fault",
+    "skew": "a clock fault",
+    "drift": "a clock fault",
+}
+
+
+def allow_recovery_us(ready_timeout_us: Micros, fault_us: Micros) -> Micros:
+    """Return how long a correct system may take to recover. With backoff, a retry can wait as long as the fault."""
+    return max(RECOVERY_MAX_US, _READY_TIMEOUTS * ready_timeout_us) + fault_us
+
+
+class Recovery:
+    """Judges the `work` up to `now_us`, when all faults have ended.
+
+    `finished` has the tables whose programs have all finished, and `stopped` names a server that stays down, or is "".
+    """
+
+    def __init__(
+        self,
+        work: Work,
+        faults: FaultHistory,
+        now_us: Micros,
+        ready_timeout_us: Micros,
+        *,
+        finished: set[str],
+        stopped: str,
+    ) -> None:
+        self._faults = faults
+        self._finished = finished
+        self._waited_us = self._since_healed_us(now_us)
+        self._allowed_us = allow_recovery_us(ready_timeout_us, faults.longest_us)
+        self._excuse = self._find_excuse(stopped)
+        self._stalled = sorted(work.stalled, key=_rank)
+
+    def _since_healed_us(self, at_us: Micros) -> Micros:
+        return max(0, self._faults.to_lab_us(at_us) - self._faults.healed_us)
+
+    def _find_excuse(self, stopped: str) -> str:
+        for verb, name in _LASTING_FAULTS.items():
+            if verb in self._faults.verbs:
+                return name
+        if stopped:
+            return f"the exit of {stopped}"
+        return "so long a fault or `ready_timeout`" if self._allowed_us > WAIT_MAX_US else ""
+
+    def should_wait(self) -> bool:
+        if self._excuse or self._waited_us >= self._allowed_us:
+            return False
+        return any(map(self._is_undecided, self._stalled))
+
+    def _is_undecided(self, stalled: StalledKind) -> bool:
+        """Return whether its caller is probably still trying, and has had no answer."""
+        if stalled.refusals or stalled.is_polling or stalled.kind.caller in self._finished:
+            return False
+        if stalled.waiting_since_us and self._waited_us < self._since_healed_us(stalled.waiting_since_us) + _TIMEOUT_US:
+            return True
+        if not stalled.failed_us:
+            return False
+        # With exponential backoff, each pause is about as long as all earlier ones together.
+        retry_us = 2 * self._since_healed_us(stalled.failed_us) + _RETRY_US
+        return self._waited_us < retry_us
+
+    def _is_dead(self, stalled: StalledKind) -> bool:
+        if stalled.refusals or stalled.is_polling or stalled.failures < _FAILURES_MIN:
+            return False
+        # The last failure of a caller with backoff can come as early as halfway through the wait.
+        return 2 * self._since_healed_us(stalled.failed_us) >= self._allowed_us
+
+    def find_problem(self) -> Problem | None:
+        """Return the violation of the `recovery` check, if any. Call it once `should_wait` is false."""
+        dead = next(filter(self._is_dead, self._stalled), None)
+        if dead is None or self._excuse or self._waited_us < self._allowed_us:
+            return None
+        text = (
+            f"{dead.kind.describe()} had succeeded {format_count(dead.kind.succeeded, 'time')}, "
+            f"but only failed {self._describe_wait()}: {dead.error}"
+        )
+        return Problem(dead.nodes[1], ProblemKind.DEAD, text, detail=ViolationDetail(stalled=dead))
+
+    def list_notes(self) -> list[str]:
+        """Describe the first stalled kind that has had errors, the first that hangs, and the first that is not sent."""
+        failing = []
+        hanging = []
+        silent = []
+        for stalled in self._stalled:
+            if stalled.is_polling:
+                continue
+            if stalled.failures + stalled.refusals >= _FAILURES_MIN:
+                failing.append(stalled)
+            elif stalled.waiting_since_us:
+                hanging.append(stalled)
+            elif self._is_overdue(stalled):
+                silent.append(stalled)
+        notes = []
+        wait = self._describe_wait()
+        if failing:
+            reason = self._explain_pass(failing[0])
+            notes.append(f"there were only errors for {_name(failing)} {wait} ({failing[0].error}); {reason}")
+        if hanging:
+            advice = "unless that is a long poll, give the caller a timeout, so that a hang fails the run"
+            notes.append(f"there was still no response to {_name(hanging)} {wait}; {advice}")
+        if silent:
+            notes.append(f"recovery was not tested for {_name(silent)}: no longer sent {wait}")
+        return notes
+
+    def _is_overdue(self, stalled: StalledKind) -> bool:
+        kind = stalled.kind
+        if not kind.is_work or kind.succeeded < RECURRING_MIN:
+            return False
+        return self._waited_us > _MISSED_INTERVALS * stalled.interval_us
+
+    def _explain_pass(self, stalled: StalledKind) -> str:
+        if stalled.refusals:
+            return "a refusal can be correct, so the recovery check accepts it"
+        if self._excuse:
+            return f"even a correct application may stay down after {self._excuse}"
+        return f"to test recovery, {stalled.kind.caller} must keep trying for {self._allowed_us // SECOND} s"
+
+    def _describe_wait(self) -> str:
+        return f"in the {self._waited_us // SECOND} s after the last fault"
+
+
+def _rank(stalled: StalledKind) -> tuple[bool, bool, int]:
+    """A driver's real requests come first, because users would notice those."""
+    kind = stalled.kind
+    return not kind.is_work, not kind.is_from_driver, -kind.succeeded
+
+
+def _name(stalled: list[StalledKind]) -> str:
+    first = stalled[0].kind.describe()
+    return f"{first} (and {format_count(len(stalled) - 1, 'other kind')})" if stalled[1:] else first

@@ -1,0 +1,75 @@
+"""Formats the evidence behind an application's verdict, for the reports of `own` and `sim`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from rich.cells import cell_len, set_cell_size
+
+from cluster.telemetry.work import RequestKind, Work, select_telling
+from cluster.text.phrases import format_count
+from tui.cli.script_report import LABEL_WIDTH, Row, list_rows
+
+_KINDS_SHOWN_MAX = 6  # so that a passing report fits on a screen of 24 rows
+_STRIKES_SHOWN_MAX = 4
+_TABLE_WIDTH = 80 - LABEL_WIDTH - 1
+
+
+def work_rows(work: Work) -> list[Row]:
+    """Return a table of the commonest kinds of request, and the requests that the user's faults have struck."""
+    kinds = _select_kinds(work)
+    rows = list_rows("requests", _format_table(kinds, has_faults=work.has_faults) if kinds else ["none was seen"])
+    strikes = dict.fromkeys(f"{each.verb} {each.node} after `{each.label}`" for each in work.strikes)
+    rows += [("struck", text) for text in list(strikes)[:_STRIKES_SHOWN_MAX]]
+    if len(strikes) > _STRIKES_SHOWN_MAX:
+        rows.append(("", f"and {len(strikes) - _STRIKES_SHOWN_MAX} more (see --json)"))
+    return rows
+
+
+def _select_kinds(work: Work) -> list[RequestKind]:
+    """The drivers' requests come first. A `COMMIT` shows no work, but is listed if a fault has struck it."""
+    kinds = select_telling(work.kinds)
+    kinds += [kind for kind in work.kinds if kind.struck and kind not in kinds]
+    ended = [kind for kind in kinds if kind.succeeded or kind.failed]
+    return sorted(ended, key=lambda kind: (not kind.is_from_driver, not kind.struck, -kind.succeeded - kind.failed))
+
+
+def _format_table(kinds: Sequence[RequestKind], *, has_faults: bool) -> list[str]:
+    groups = [[kind] for kind in kinds]
+    if len(kinds) > _KINDS_SHOWN_MAX + 1:
+        groups[_KINDS_SHOWN_MAX:] = [list(kinds[_KINDS_SHOWN_MAX:])]
+    headings = ("before", "struck", "after") if has_faults else ("succeeded", "failed")
+    columns = []
+    for heading in headings:
+        cells = [heading, *(f"{sum(getattr(kind, heading) for kind in group):,}" for group in groups)]
+        width = max(map(len, cells))
+        columns.append([cell.rjust(width + 1) for cell in cells])
+    figures = ["".join(cells) for cells in zip(*columns, strict=True)]
+    name_width = _TABLE_WIDTH - len(figures[0])
+    title = "Successes before and after the faults:" if has_faults else "No fault was injected:"
+    names = [title, *(_name_group(group, name_width) for group in groups)]
+    lines = [set_cell_size(name, name_width) + text for name, text in zip(names, figures, strict=True)]
+    return [_summarize(kinds), *lines]
+
+
+def _summarize(kinds: Sequence[RequestKind]) -> str:
+    return f"{sum(kind.succeeded for kind in kinds):,} succeeded, {sum(kind.failed for kind in kinds):,} failed"
+
+
+def _name_group(group: Sequence[RequestKind], width: int) -> str:
+    if len(group) > 1:
+        return f"{format_count(len(group), 'other kind')} (see --json)"
+    [kind] = group
+    result = _find_usual_result(kind)
+    suffix = f" → {_shorten(result, width // 4)}" if result else ""
+    return _shorten(f"{kind.caller} to {kind.target}: {kind.shape}", width - cell_len(suffix)) + suffix
+
+
+def _find_usual_result(kind: RequestKind) -> str:
+    if kind.failed > kind.succeeded:
+        return kind.commonest_error
+    return max(kind.statuses, key=kind.statuses.__getitem__, default="")
+
+
+def _shorten(text: str, width: int) -> str:
+    return text if cell_len(text) <= width else set_cell_size(text, width - 1) + "…"
