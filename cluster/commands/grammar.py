@@ -56,6 +56,10 @@ class UnknownVerb(ParseError):
         self.suggestion = suggestion
 
 
+class UnclosedQuote(ParseError):
+    """The pattern of `after` starts with a double quote, and has no other."""
+
+
 def parse(text: str, dialect: Dialect = LAB) -> Command:
     """Parse one command in `dialect`. Raise `UsageError` if the text is invalid."""
     text = strip_zero_width(strip_outer_quotes(text))
@@ -181,7 +185,7 @@ def _take_aim(line: Line) -> None:
         end = duration[0].column - 1
     line.after = strip_outer_quotes(line.text[begin:end]).strip()
     if line.after.startswith('"') and line.after.count('"') == 1:
-        raise ParseError(begin + 2, "the request has no closing quote")
+        raise UnclosedQuote(begin + 2, "the request has no closing quote")
     if not line.after:
         raise incomplete_command(line.text, "a part of a request, such as COMMIT or POST /orders")
     words[index:] = duration

@@ -24,11 +24,11 @@ import msgspec
 
 from cluster.commands.command import BaseCommand, check_resolvable
 from cluster.commands.dialect import LAB, Dialect
-from cluster.commands.grammar import parse
+from cluster.commands.grammar import UnclosedQuote, parse
 from cluster.commands.model import Add, Command, Heal, Repeat, Replace, Reset
 from cluster.commands.normalization import normalize_characters
 from cluster.commands.quantities import ambiguous_readings, is_unit, parse_duration, parse_number
-from cluster.commands.words import ParseError, incomplete_command, split
+from cluster.commands.words import LINE_CHARS_MAX, ParseError, incomplete_command, split
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.text.phrases import format_count
@@ -93,12 +93,11 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect
         raise UsageError(f"{name}: script too long: {len(lines)} lines (maximum {SCRIPT_LINES_MAX})")
     parsed: list[ScriptLine] = []
     errors: list[str] = []
-    for number, raw in enumerate(lines, 1):
-        line = _without_comment(raw)
-        if not normalize_characters(line).strip():
+    for number, line in enumerate(lines, 1):
+        if not normalize_characters(_without_comment(line)).strip():
             continue
         try:
-            parsed.append(ScriptLine(number, *_parse_line(line, dialect)))
+            parsed.append(ScriptLine(number, *_parse_commented_line(line, dialect)))
         except ParseError as error:
             errors.append(f"{name}:{number}:{error.column}: {_shorten_error(error.problem)}")
         except UsageError as error:
@@ -182,6 +181,31 @@ def _without_comment(line: str) -> str:
     """Strip a comment, which starts with `#` at the line start or after a space. Keep a fault ID, as in `heal #3`."""
     comment = _COMMENT.search(normalize_characters(line))
     return line[: comment.start()] if comment is not None else line
+
+
+def _parse_commented_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:
+    """Parse a line that may end with a comment. The `#` in `after "SELECT a #> b"` does not start one.
+
+    Only the grammar knows whether a quote opens a pattern: in `put size 5" # or 6"`, it is part of the value.
+    """
+    command = _without_comment(line)
+    try:
+        return _parse_line(command, dialect)
+    except UnclosedQuote:
+        end = _find_command_end(line, opening_quote=command.rindex('"'))
+        if end is None:
+            raise
+    return _parse_line(line[:end], dialect)
+
+
+def _find_command_end(line: str, opening_quote: int) -> int | None:
+    """Return the index of the first comment or line end that is outside double quotes, or None if there is none."""
+    comments = _COMMENT.finditer(normalize_characters(line), opening_quote, LINE_CHARS_MAX)
+    comment_starts = [comment.start() for comment in comments]
+    for end in (*comment_starts, len(line)):
+        if line.count('"', opening_quote, end) % 2 == 0:
+            return end
+    return None
 
 
 def _parse_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:

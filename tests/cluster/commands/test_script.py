@@ -7,8 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.commands import model as m
-from cluster.commands.script import SCRIPT_LINES_MAX, parse_script, unrolled
+from cluster.commands.dialect import server_dialect
+from cluster.commands.script import SCRIPT_LINES_MAX, parse_script, parse_script_lines, unrolled
 from cluster.core.errors import UsageError
+
+_SERVERS = server_dialect({"api": ("n1",)})
 
 
 def _refused(text: str, name: str = "drill.txt") -> list[str]:
@@ -61,6 +64,10 @@ def test_empty_script_has_no_commands() -> None:
         ("#1 a comment may begin with a number", ...),
         ("  #2 and be indented", ...),
         ("at 1 put k a#b", m.Put("k", "a#b")),
+        ("at 1 put k it's # isn't it", m.Put("k", "it's")),
+        ('at 1 put size 5" # or 6"', m.Put("size", '5"')),
+        ('at 1 put after "a # b"', m.Put("after", '"a')),
+        ('at 1 undo # after "a # b"', m.Undo()),
         ("\ufeffat 1 undo", m.Undo()),
         ("at 1 undo\r", m.Undo()),
         ("at 1 undo \u200b# copied from a page", m.Undo()),
@@ -73,6 +80,33 @@ def test_comment_start_is_recognized(line: str, command: m.Command | None) -> No
         assert _refused(line)
     else:
         assert parse_script(line + "\n") == ([] if command is ... else [(1_000_000, command)])
+
+
+@pytest.mark.parametrize("prefix", ["at 1", "every 2s"])
+@pytest.mark.parametrize(
+    ("text", "pattern"),
+    [
+        ('"SELECT a #> b"', "SELECT a #> b"),
+        ('"SELECT a #> b"  # real comment', "SELECT a #> b"),
+        ('"a #> b #>> c" # the "last" one, or 5"', "a #> b #>> c"),
+        ('"a #> b" for 1s # comment', "a #> b"),
+        ('"a #> b, "c" #> d" # comment', 'a #> b, "c" #> d'),
+        ('"COMMIT" # not "BEGIN"', "COMMIT"),
+        ('COMMIT # after "a # b"', "COMMIT"),
+        ("it's # isn't it", "it's"),
+        ("'tis # the users'", "'tis"),
+    ],
+)
+def test_comment_starts_outside_the_quotes_of_a_pattern(prefix: str, text: str, pattern: str) -> None:
+    [line] = parse_script_lines(f"{prefix} crash api after {text}", dialect=_SERVERS)
+    assert f'after "{pattern}"' in line.text
+    assert parse_script_lines(line.text, dialect=_SERVERS) == [line]
+
+
+@pytest.mark.parametrize("comment", ["", " # comment", ' # not "BEGIN"'])
+def test_pattern_without_a_closing_quote_is_rejected(comment: str) -> None:
+    with pytest.raises(UsageError, match="script:1:22: the request has no closing quote"):
+        parse_script_lines(f'at 1 crash api after "COMMIT{comment}', dialect=_SERVERS)
 
 
 @pytest.mark.parametrize(
