@@ -112,8 +112,7 @@ class ProcessLauncher:
         return tuple(node for node in self.ports if node not in self.forgotten)
 
     def start_node(self, node: NodeId, reason: str) -> None:
-        with suppress(OSError):  # on a full disk, for example, the node hits the same error and reports it on exit
-            self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._create_data_dir(node)
         self._fleet.set_running(node, True, reason)
 
     def stop_node(self, node: NodeId, reason: str) -> None:
@@ -163,6 +162,10 @@ class ProcessLauncher:
         remove_leaked_segments(self._data_dir(node))
         shutil.rmtree(self._data_dir(node), ignore_errors=True)
         self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
+
+    def _create_data_dir(self, node: NodeId) -> None:
+        with suppress(OSError):  # on a full disk, for example, the node hits the same error and reports it on exit
+            self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def _data_dir(self, node: NodeId) -> Path:
         return Path(self._resources.nodes_dir) / node

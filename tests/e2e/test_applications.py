@@ -43,6 +43,11 @@ async def test_check_that_fails_at_first_ends_the_run_before_a_driver_starts(lab
     assert lab.view.nodes["n2"].epoch == 0
 
 
+async def test_first_check_can_use_the_data_directory_of_a_driver(labs):
+    lab = await start_text(labs, describe_shop(check_table("audit", "touch {shop.data}/confirmed")))
+    assert not lab.view.traffic.failure
+
+
 def test_presets_keep_acknowledged_writes_through_a_crash(tmp_path):
     require("postgres")
     require("redis-server")

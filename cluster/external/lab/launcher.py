@@ -50,6 +50,8 @@ class UserNodeLauncher(ProcessLauncher):
             is_node = not (program.is_adapter or program.is_setup_step or program.is_action)
             launch = partial(self._build_program_launch, process)
             self._fleet.register(process, launch, is_node=is_node, is_external=True, can_pause=is_node)
+        for driver in self.target.drivers:
+            self._create_data_dir(driver)  # the checks first run before the drivers start
 
     def log_path(self, process: str) -> Path:
         program = self.target.programs.get(process)
