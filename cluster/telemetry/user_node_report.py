@@ -27,6 +27,7 @@ from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
 from cluster.telemetry.traffic import PHASE_FAILED, RunChecked, WarningGroup
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.telemetry.view import ClusterView
+from cluster.telemetry.work import Work
 
 # The fields that are copied from the report of a built-in lab (`Reporter.document`).
 _SHARED_FIELDS = (
@@ -185,12 +186,17 @@ def list_checks(view: ClusterView) -> list[CheckStatusChanged]:
     return [*view.checks.values(), *(CheckStatusChanged(0, name, "ok", "", checked_count=0) for name in silent)]
 
 
-def qualify_pass(dead_thread: str, checks: Collection[str], script: Sequence[LineResult]) -> str:
+def qualify_pass(
+    dead_thread: str, checks: Collection[str], script: Sequence[LineResult], work: Work | None = None
+) -> str:
     """Return what a plain PASS would hide, or "". `checks` has those that examined anything."""
     commands = (executed_command(each.line.command) for each in script)
     has_own_check = any(isinstance(each, model.Expect | model.Action) for each in commands)
     is_shallow = set(checks) == {NO_CRASHES} and not has_own_check
-    return ", and ".join(filter(None, (dead_thread, "nothing but crashes was checked" if is_shallow else "")))
+    has_recovered = work is not None and any(kind.after for kind in work.kinds if kind.purpose == "real")
+    scope = "only crashes and recovery were checked" if has_recovered else "nothing but crashes was checked"
+    doubt = work.doubt if work else ""
+    return ", and ".join(filter(None, (doubt, dead_thread, scope if is_shallow else "")))
 
 
 def format_state_witness(view: ClusterView) -> list[str]:

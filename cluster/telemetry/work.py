@@ -112,6 +112,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         has_met_fault: Whether any real request was sent, or was still waiting, after the first fault had begun.
+        doubt: Qualifies a PASS if recovery is unproven. Only the result of a whole run has it.
     """
 
     kinds: tuple[RequestKind, ...] = ()
@@ -119,6 +120,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
     stalled: tuple[StalledKind, ...] = ()
     has_faults: bool = False
     has_met_fault: bool = False
+    doubt: str = ""
 
     def document(self) -> dict[str, object]:
         """Return the fields of a JSON report."""
@@ -136,7 +138,12 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
             kinds[key] = _add(kinds[key], kind) if key in kinds else kind
         strikes = tuple(dict.fromkeys((*self.strikes, *other.strikes)))
         has_faults = self.has_faults or other.has_faults
-        return Work(kinds=tuple(kinds.values()), strikes=strikes[:STRIKES_MAX], has_faults=has_faults)
+        return Work(
+            kinds=tuple(kinds.values()),
+            strikes=strikes[:STRIKES_MAX],
+            has_faults=has_faults,
+            doubt=self.doubt or other.doubt,
+        )
 
 
 def select_telling(kinds: Iterable[RequestKind]) -> list[RequestKind]:

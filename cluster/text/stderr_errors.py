@@ -54,6 +54,7 @@ _ORGANIZATION_FRAME = re.compile(rf"\s+at ({_ORGANIZATION})\.")
 _TRACE_GAP_LINES_MAX = 8  # a trace has a few lines without a location; a later frame belongs to something else
 _LINE_CHARS_MAX = 1_000
 _TEXT_CHARS_MAX = 200
+_ERROR_WORD = re.compile(r"(?i)(?:error|exception|fatal|panic)\b")
 
 
 class Frame(NamedTuple):
@@ -154,3 +155,8 @@ def quote_last_line(lines: Sequence[str]) -> str:
     if not line:
         return "; it printed no line, or did not flush its output"
     return f'; its last line was "{line[:_TEXT_CHARS_MAX]}{"…" * (len(line) > _TEXT_CHARS_MAX)}"'
+
+
+def names_error(line: str) -> bool:
+    """Return whether a log line is about an error, in any logger's format. The frames of a stack trace are indented."""
+    return not line[:1].isspace() and bool(_ERROR_WORD.search(line))

@@ -16,7 +16,15 @@ from tui.cli.script_report import LABEL_WIDTH, Row, format_rows
 _COLUMNS_MIN = 40  # a narrower terminal has no room for a column of labels
 # The SGR parameters of a story's parts, and of the rows' labels.
 _STORY_COLORS = {"label": "1;31", "headline": "1", "time": "2", "fault": "33", "wrong": "31", "rerun": "36"}
-_LABEL_COLORS = {"PASS": "1;32", "violation": "31", "MISSED": "31", "warning": "33", "unchecked": "33", "verdict": "1"}
+_LABEL_COLORS = {
+    "PASS": "1;32",
+    "VACUOUS": "1;33",
+    "violation": "31",
+    "MISSED": "31",
+    "warning": "33",
+    "unchecked": "33",
+    "verdict": "1",
+}
 # A line break would spoil a copy of these paths and commands.
 _COPIED_LABELS = (
     "repro",

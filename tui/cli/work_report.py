@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len, set_cell_size
 
-from cluster.telemetry.work import RequestKind, Work, select_telling
+from cluster.telemetry.work import NO_RESPONSE, RequestKind, Work, select_telling
 from cluster.text.phrases import format_count
 from tui.cli.script_report import LABEL_WIDTH, Row, list_rows
 
@@ -46,14 +46,17 @@ def _format_table(kinds: Sequence[RequestKind], *, has_faults: bool) -> list[str
         columns.append([cell.rjust(width + 1) for cell in cells])
     figures = ["".join(cells) for cells in zip(*columns, strict=True)]
     name_width = _TABLE_WIDTH - len(figures[0])
-    title = "Successes before and after the faults:" if has_faults else "No fault was injected:"
+    title = "Successes before and after the faults:" if has_faults else "Results without any fault:"
     names = [title, *(_name_group(group, name_width) for group in groups)]
     lines = [set_cell_size(name, name_width) + text for name, text in zip(names, figures, strict=True)]
     return [_summarize(kinds), *lines]
 
 
 def _summarize(kinds: Sequence[RequestKind]) -> str:
-    return f"{sum(kind.succeeded for kind in kinds):,} succeeded, {sum(kind.failed for kind in kinds):,} failed"
+    succeeded = sum(kind.succeeded for kind in kinds)
+    unanswered = sum(kind.errors.get(NO_RESPONSE, 0) for kind in kinds)
+    errors = sum(kind.failed for kind in kinds) - unanswered
+    return f"{succeeded:,} succeeded, {errors:,} got an error, {unanswered:,} got no response"
 
 
 def _name_group(group: Sequence[RequestKind], width: int) -> str:
@@ -67,7 +70,8 @@ def _name_group(group: Sequence[RequestKind], width: int) -> str:
 
 def _find_usual_result(kind: RequestKind) -> str:
     if kind.failed > kind.succeeded:
-        return kind.commonest_error
+        error = kind.commonest_error
+        return error if error == NO_RESPONSE else error.partition(" ")[0].rstrip(":")  # such as 500 or ERROR
     return max(kind.statuses, key=kind.statuses.__getitem__, default="")
 
 

@@ -42,7 +42,7 @@ class Ending:
     """Perform each `Wait` of `list_steps`, and then run the checks.
 
     Attributes:
-        notes: What the run has not shown about recovery.
+        notes, doubt: See `Recovery`.
         broken_driver: Describes a driver that fails every time, or is "".
     """
 
@@ -55,6 +55,7 @@ class Ending:
         self._exits = exits
         self._ready_timeout_us = ready_timeout_us
         self.notes: list[str] = []
+        self.doubt = ""
         self.broken_driver = ""
 
     def list_steps(self, runtime: Runtime, *, is_old_repro: bool = False) -> Iterator[Wait]:
@@ -91,6 +92,7 @@ class Ending:
             runtime.report(problem)
         else:
             self.notes = recovery.list_notes()
+            self.doubt = recovery.describe_doubt()
 
     def _assess(self, runtime: Runtime) -> Recovery:
         return Recovery(

@@ -115,7 +115,7 @@ class Recovery:
         for stalled in self._stalled:
             if stalled.is_polling:
                 continue
-            if stalled.failures + stalled.refusals >= _FAILURES_MIN:
+            if _has_only_errors(stalled):
                 failing.append(stalled)
             elif stalled.waiting_since_us:
                 hanging.append(stalled)
@@ -133,10 +133,20 @@ class Recovery:
             notes.append(f"recovery was not tested for {_name(silent)}: no longer sent {wait}")
         return notes
 
+    def describe_doubt(self) -> str:
+        """Return what a plain PASS would hide: that a driver has tried in vain, but too briefly to prove anything."""
+        for stalled in self._stalled:
+            has_tried = _has_only_errors(stalled) or stalled.waiting_since_us
+            if has_tried and stalled.kind.is_from_driver and not stalled.is_polling:
+                return f"`{stalled.kind.shape}` did not succeed again after the faults"
+        return ""
+
     def _is_overdue(self, stalled: StalledKind) -> bool:
         kind = stalled.kind
         if not kind.is_work or kind.succeeded < RECURRING_MIN:
             return False
+        if kind.caller in self._finished and kind.before == kind.succeeded + kind.failed:
+            return False  # `ExitPolicy` notes a driver that has finished before the first fault
         return self._waited_us > _MISSED_INTERVALS * stalled.interval_us
 
     def _explain_pass(self, stalled: StalledKind) -> str:
@@ -148,6 +158,10 @@ class Recovery:
 
     def _describe_wait(self) -> str:
         return f"in the {self._waited_us // SECOND} s after the last fault"
+
+
+def _has_only_errors(stalled: StalledKind) -> bool:
+    return stalled.failures + stalled.refusals >= _FAILURES_MIN
 
 
 def _rank(stalled: StalledKind) -> tuple[bool, bool, int]:

@@ -374,7 +374,7 @@ class UserNodeCheckers(Checkers):
                 cited=tuple(each for each in result.cited if each.row < _WITNESS_LINES_MAX),
                 warnings=tuple(self._warnings.values()),
                 outages=self._outages.finish(),
-                work=self.work if self._kind.is_application else None,
+                work=replace(self.work, doubt=self.ending.doubt) if self._kind.is_application else None,
                 hint=vacuity.hint if vacuity else "",
                 misses=dict(self.idle_faults.misses),
             )

@@ -82,6 +82,9 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
 def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
     """Format the story of each failure, or what a passing sweep tested. Any other result needs the full report."""
     totals, replay = report.totals, report.replay
+    is_vacuous = report.verdict.kind is Verdict.VACUOUS and totals.is_mostly_vacuous and totals.unknowns
+    if is_vacuous and totals.work and not (totals.operations or replay):
+        return _format_vacuous_application(report, argv, log_dir)
     runs = group_by_seed(totals.violations)
     stories = list(filter(None, (build_group_story(run[0]) for run in runs)))
     has_passed = report.verdict.code == GOOD
@@ -113,6 +116,25 @@ def format_brief_report(report: ProgramReport, argv: Sequence[str], log_dir: str
     if report.strict_command and has_passed:
         rows.append(("", f"to shrink a warning: {report.strict_command}"))
     return TerminalText("\n".join([*lines, *style.format_rows([*rows, _verdict_row(report)])]))
+
+
+def _format_vacuous_application(report: ProgramReport, argv: Sequence[str], log_dir: str | None) -> str:
+    """The reason and the requests come first. Unlike a failure, the run's faults say little."""
+    totals = report.totals
+    failure = totals.unknowns[0]
+    rows = [("VACUOUS", failure.finding.evidence), *_note_rows(failure), *_brief_summary_rows(report)]
+    rows += [row for row in warning_rows(report) if row[0] != "note"]
+    rows = [(label, report.name_servers(text)) for label, text in rows]
+    rows += [(label, path) for label, path in (("repro", failure.repro), ("page", report.page or failure.page)) if path]
+    rows += _next_step_rows(report, failure.repro, argv, log_dir)
+    share = f"{totals.verdicts[Verdict.VACUOUS].count:,} of {format_count(totals.seed_count, 'seed')}"
+    rows.append(verdict_row(report.verdict.code, f"{share} proved nothing", len(report.warnings), "VACUOUS"))
+    return TerminalText("\n".join(ReportStyle(sys.stdout).format_rows(rows)))
+
+
+def _brief_summary_rows(report: ProgramReport) -> list[Row]:
+    rows = _summary_rows(report.totals, has_messages=False, is_adaptive=False)
+    return [(label, report.name_servers(text)) for label, text in rows if text != report.totals.trace_hash]
 
 
 def format_preview(found: Sequence[FailureGroup], totals: ProgramTotals) -> TerminalText:
@@ -169,7 +191,9 @@ def _describe_system(report: ProgramReport) -> str:
 
 
 def _qualify_pass(report: ProgramReport) -> str:
-    return report.name_servers(qualify_pass(report.totals.dead_thread, report.totals.checks, report.script))
+    return report.name_servers(
+        qualify_pass(report.totals.dead_thread, report.totals.checks, report.script, report.totals.work)
+    )
 
 
 def _pass_rows(report: ProgramReport) -> list[Row]:
@@ -181,7 +205,7 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
     if report.replay:
         headline = f"The failure was {_describe_recheck(report.replay, totals)}"
     rows = [("PASS", f"{headline}{caveat and f', but {caveat}'}.")]
-    rows += [row for row in _summary_rows(totals, has_messages=False, is_adaptive=False) if row[1] != totals.trace_hash]
+    rows += _brief_summary_rows(report)
     if totals.worst_outages and (report.plan.options.servers or totals.seed_count == 1) and not report.coverage:
         outage = max(totals.worst_outages, key=lambda each: each.ended_us - each.began_us)
         length = format_duration(outage.ended_us - outage.began_us)
@@ -189,12 +213,11 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
         rows.append(
             ("outage", f"seed {totals.outage_seed}: no {outage.operation} succeeded for {length}, during {faults}")
         )
-    rows = [(label, report.name_servers(text) if label == "struck" else text) for label, text in rows]
     return rows + _state_check_rows([*kind_of(report.plan.options.servers).checks, *totals.state_checks])
 
 
 def _describe_work(outcome: ProgramOutcome) -> str:
-    if kind_of(outcome.setup.options.servers).checks and not outcome.started:
+    if kind_of(outcome.setup.options.servers).is_application and not outcome.started:
         return format_count(outcome.answered, "answered request")
     return format_count(len(outcome.started), "operation")
 

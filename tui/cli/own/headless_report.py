@@ -68,6 +68,8 @@ def format_own_report(
         rows = [("run", f"{', '.join(heading)} (see --details)"), *_brief_rows(report, story)]
     else:
         rows = _build_rows(report, has_workload=bool(lab.workload))
+    if report.verdict.kind is Verdict.VACUOUS and report.result.hint:
+        rows.append(("hint", report.result.hint))
     rows.append(("logs", lab.log_dir))
     rows += [(label, text) for label, text in next_steps.items() if text]
     rows = [(label, name_servers(view, text)) for label, text in (*rows, _verdict_row(report))]
@@ -127,7 +129,6 @@ def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
         *list_rows("state", format_state_witness(view)),
         *list_rows("witness", result.witness),
         *[("note", note) for note in report.notes],
-        *([("hint", result.hint)] if result.hint else []),
     ]
 
 
@@ -144,7 +145,9 @@ def _verdict_row(report: UserNodeReport) -> Row:
         reason = " (no checker ran)"
     death = report.reporter.dead_threads.find_unexpected()
     checks = report.reporter.view.checks.keys() - report.unchecked.keys()
-    if verdict is Verdict.PASS and (caveat := qualify_pass(death.event if death else "", checks, report.script)):
+    if verdict is Verdict.PASS and (
+        caveat := qualify_pass(death.event if death else "", checks, report.script, report.result.work)
+    ):
         reason += f": {caveat}"
     return "verdict", verdict.upper() + manual + reason
 

@@ -14,6 +14,7 @@ from cluster.telemetry import events, traffic
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import StateReported, StateViolated
 from cluster.text.dead_threads import DeadThreads
+from cluster.text.stderr_errors import names_error
 
 _RECORDS_MAX = 200_000  # of each kind, because a live lab can run for days
 _CONTEXT_EVENTS = (
@@ -47,6 +48,7 @@ class StoryRecords:
         self.state_violations: dict[str, StateViolated] = {}
         self.result = traffic.RunChecked(0)
         self.dead_threads = DeadThreads()
+        self.logged_errors: dict[NodeId, traffic.StderrLine] = {}  # the last of each node, until a check fails
         self._completed = deque[Operation](maxlen=_RECORDS_MAX)
         self._pending: dict[int, HistoryLine] = {}
         self._epochs: dict[NodeId, int] = {}  # of each node's last state
@@ -105,6 +107,8 @@ class StoryRecords:
     def _add_stderr(self, lines: Sequence[traffic.StderrLine]) -> None:
         for line in lines:
             self.dead_threads.feed(line.at_us, line.node, line.text)
+            if not self.violations and names_error(line.text):
+                self.logged_errors[line.node] = line
         if not self._has_crash_events:
             self.crashes += legacy.read_disk_lines(lines)
 

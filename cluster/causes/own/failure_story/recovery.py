@@ -10,6 +10,8 @@ from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.work import StalledKind
 
+_QUOTE_CHARS_MAX = 200
+
 
 def describe_dead_kind(
     records: StoryRecords, view: ClusterView, status: CheckStatusChanged, stalled: StalledKind
@@ -25,4 +27,14 @@ def describe_dead_kind(
     failure = StoryLine(status.at_us, "check", nodes, text, is_wrong=True, is_final=True)
     headline = f"The application never recovered: {kind.shape} keeps failing."
     remark = "Hint: if it is only slow to recover, raise ready_timeout."
-    return FailureStory(status.check_name, headline, (success, failure), remark)
+    return FailureStory(status.check_name, headline, (success, *_quote_error(records, stalled), failure), remark)
+
+
+def _quote_error(records: StoryRecords, stalled: StalledKind) -> list[StoryLine]:
+    """A status such as 500 does not say why, but the target's log usually does."""
+    target = stalled.nodes[1]
+    logged = records.logged_errors.get(target)
+    if logged is None or logged.at_us < stalled.succeeded_us:
+        return []
+    text = f"{target} logs: {logged.text[:_QUOTE_CHARS_MAX]}"
+    return [StoryLine(logged.at_us, "state", (target,), text, is_final=True)]

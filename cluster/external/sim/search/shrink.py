@@ -102,7 +102,7 @@ def shrink(
         search.try_first([replace(search.best.setup, operations=search.best.writes)])
     if kind[0] == CHECK_NAME:  # with fewer operations, any node would miss `expect writes`
         search.repeat(_simplify_conditions, _remove_faults, _remove_points)
-    elif kind[0] in launcher.kind.checks and not search.setup.operations:
+    elif kind[0] in (*launcher.kind.checks, RECOVERY) and launcher.kind.is_application and not search.setup.operations:
         _shrink_application(search)
     else:
         # The guesses are first: each takes a few runs, and makes the exhaustive steps much cheaper.
