@@ -28,7 +28,7 @@ from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, list_line_notes, repetition_client_name
 from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.stalls import StallReport, StallSummary
-from cluster.telemetry.traffic import CrashObserved, StderrLogged
+from cluster.telemetry.traffic import CrashObserved, RunChecked, StderrLogged
 from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.unchecked import find_unchecked
 from cluster.telemetry.verdict import RunVerdict
@@ -145,6 +145,8 @@ class Reporter:
                 self.tunings.begin_period(self.view, self.view.tunings[-1])
             if isinstance(event, e.CheckStatusChanged):
                 self._record_check(event, before.get(event.check_name))
+            elif isinstance(event, RunChecked):
+                self.script.results.record_misses(event.misses)
 
     def _record_event(self, event: e.Event) -> None:
         match event:

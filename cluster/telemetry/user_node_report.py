@@ -8,14 +8,13 @@ A run is *vacuous* if it proves nothing even though no check failed, for example
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import Self
 
 import msgspec
 
 from cluster.commands import model
 from cluster.telemetry.check_names import NO_CRASHES, display_check
-from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.reported_state import format_facts
@@ -101,7 +100,6 @@ class UserNodeReport(LabReport, kw_only=True):
         stopped = [WarningGroup(each.at_us, "", each.answer, code=INCOMPLETE_FILE) for each in failures]
         report.warning_groups = list_warnings(reporter.view) + stopped
         report.warnings = [RunWarning(each.code, each.text) for each in report.warning_groups]
-        report.script = [_mark_missed(line, report.result.misses) for line in report.script]
         report.notes = [*report.result.notes, *report.notes]
         if death := reporter.dead_threads.find_unexpected():
             report.notes.append(name_servers(reporter.view, death.describe(report.notes)))
@@ -168,16 +166,6 @@ class UserNodeReport(LabReport, kw_only=True):
             "vacuous": result.vacuous_reason,
             "exit_code": int(self.verdict.code),
         }
-
-
-def _mark_missed(result: LineResult, misses: Mapping[str, str]) -> LineResult:
-    """A lab confirms an aimed fault as soon as it waits. As in simulation, its line is done only if it has struck."""
-    reason = misses.get(executed_command(result.line.command).canonical())
-    if reason is None:
-        return result
-    missed = LineResult(result.line)
-    missed.add(CommandResult(CommandOutcome.CANCELLED, reason))
-    return missed
 
 
 def list_checks(view: ClusterView) -> list[CheckStatusChanged]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 
@@ -88,6 +89,17 @@ def test_report_tells_the_story_of_a_lost_response(runtime, tmp_path):
     request = f'checkout to payments: POST /charges {{"order": "{order}"}} → 201 Created'
     loss = "the response to checkout is lost, and that connection is reset"
     assert [line.partition(" s  ")[2] for line in done.stdout.splitlines()[1:4]] == [request, loss, request]
+
+
+def test_aimed_line_is_done_only_if_it_strikes(runtime, tmp_path):
+    script = tmp_path / "aims.txt"
+    script.write_text("at 0 pause shop for 100ms after POST returns data\nat 0 crash any after DELETE")
+    (tmp_path / "shop.toml").write_text(SHOP)
+    options = ("--headless", "--json", "--script", str(script), "--for", "3s")
+    report = json.loads(cli_process.faultline(runtime, "own", str(tmp_path / "shop.toml"), *options).stdout)
+    assert [line["outcome"] for line in report["script"]] == ["done", "cancelled"]
+    assert [each["label"] for each in report["struck"]] == ["POST /charges/?"]
+    assert report["checks"]["charged-once"]["state"] == "ok"  # the pause has only delayed its response
 
 
 async def test_fault_that_never_strikes_makes_the_run_vacuous(tmp_path):

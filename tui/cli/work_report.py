@@ -69,7 +69,8 @@ def _name_group(group: Sequence[RequestKind], width: int) -> str:
 
 
 def _find_usual_result(kind: RequestKind) -> str:
-    if kind.failed > kind.succeeded:
+    """Long faults can fail most requests of a correct application, so an error stands only for a hopeless kind."""
+    if not kind.succeeded:
         error = kind.commonest_error
         return error if error == NO_RESPONSE else error.partition(" ")[0].rstrip(":")  # such as 500 or ERROR
     return max(kind.statuses, key=kind.statuses.__getitem__, default="")

@@ -63,6 +63,7 @@ class _Aftermath:
     failures: int = 0
     timeouts: int = 0
     failed_connections: int = 0  # in a row
+    unconnected_us: Micros = 0  # the last of them, even during the fault
 
 
 @dataclass(slots=True)
@@ -129,6 +130,7 @@ class WorkTally:
     def begin(self, route: Route, request: Request, now_us: Micros) -> Attempt:
         if request.shape != LOGIN and (served := self._last_served.get(route)):
             served.aftermath.failed_connections = 0  # a caller may try `::1` in vain before each connection
+            served.aftermath.unconnected_us = 0
         purpose: Purpose = "routine" if request.is_routine or request.is_framing else "real"
         return self._begin(route, request.shape, purpose, request.blocks, now_us)
 
@@ -210,7 +212,7 @@ class WorkTally:
         if self.is_counting and (kind := self._last_served.get(route)):
             kind.error = error
             kind.has_met_fault |= self._faults.has_begun
-            kind.failed_us = now_us
+            kind.aftermath.unconnected_us = now_us
             if self._faults.is_after(now_us):
                 kind.aftermath.failed_connections += 1
 
@@ -315,7 +317,9 @@ def _list_stalled(kinds: Sequence[_Kind], now_us: Micros) -> tuple[StalledKind, 
 def _is_idle_producer(kind: _Kind) -> bool:
     """Return whether a driver has stopped sending these requests, which may leave a long poll with nothing to get."""
     is_recurring = kind.counts.is_work and kind.counts.succeeded >= RECURRING_MIN
-    return kind.counts.is_from_driver and is_recurring and kind.aftermath == _Aftermath() and not kind.waiting
+    errors = kind.aftermath
+    is_trying = kind.waiting or errors.refusals or errors.failures or errors.timeouts or errors.failed_connections
+    return kind.counts.is_from_driver and is_recurring and not is_trying
 
 
 def _describe_stalled(kind: _Kind, now_us: Micros, *, has_idle_producer: bool) -> StalledKind:
@@ -328,7 +332,7 @@ def _describe_stalled(kind: _Kind, now_us: Micros, *, has_idle_producer: bool) -
         failures=aftermath.failures + aftermath.failed_connections,
         refusals=aftermath.refusals,
         error=kind.error,
-        failed_us=kind.failed_us,
+        failed_us=max(kind.failed_us, aftermath.unconnected_us),
     )
     is_usually_slow = 2 * kind.slow_before > kind.counts.before
     is_long_poll = kind.blocks == "maybe" and (is_usually_slow or has_idle_producer)

@@ -11,7 +11,7 @@ outcome is the first of these that applies:
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -125,6 +125,13 @@ class ScriptResults:
 
     def add_note(self, index: int, code: str, text: str) -> None:
         self._results[index].notes.setdefault(code, text)
+
+    def record_misses(self, misses: Mapping[str, str]) -> None:
+        """Apply `RunChecked.misses`. A lab confirms an aimed fault at once, but its line is done only if it strikes."""
+        for index, result in enumerate(self._results):
+            if reason := misses.get(executed_command(result.line.command).canonical()):
+                self._results[index] = LineResult(result.line)
+                self.add(index, CommandResult(CommandOutcome.CANCELLED, reason))
 
     def record_end(self, length_us: Micros, active_faults: Container[int]) -> None:
         """Note each line whose first fault is still active, and has a `for` clause that exceeds the run's length."""

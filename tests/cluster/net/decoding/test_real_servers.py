@@ -92,7 +92,16 @@ def test_psycopg_and_postgres(folder):
         with suppress(psycopg.DataError), connection.pipeline():
             connection.execute("SELECT * FROM t WHERE id = %s", [7], binary=True)
             connection.execute("SELECT 1 / %s", [0])
-    assert list_lines(decode(chunks)) == [
+        connection.pgconn.prepare(b"typo", b"DELETE FROM missing WHERE id = $1")
+        for sql in ("SELECT NULL", "BEGIN", "DELETE FROM t WHERE id = 9", "SELECT 1 / 0", "COMMIT"):
+            with suppress(psycopg.DataError):
+                connection.execute(sql)
+        with record_connection(f"{folder}/.s.PGSQL.5432") as (port, refused), pytest.raises(psycopg.OperationalError):
+            psycopg.connect(f"postgresql://app:wrong@127.0.0.1:{port}/postgres?sslmode=disable")
+    assert list_lines(decode(refused)) == ['login → !FATAL: password authentication failed for user "app"']
+    empty = [each.request.text for each in decode(chunks) if each.outcome == "empty"]
+    assert empty == ["SELECT NULL", "BEGIN", "DELETE FROM t WHERE id = 9"]
+    assert list_lines(each for each in decode(chunks) if each.outcome != "empty" and not each.request.is_routine) == [
         "CREATE TABLE t (id int UNIQUE INITIALLY DEFERRED, token text) → CREATE TABLE",
         "INSERT INTO t (id, token) VALUES (7, '***') → INSERT 0 1",
         "INSERT INTO t (id, token) VALUES (7, '***') → "
@@ -100,6 +109,9 @@ def test_psycopg_and_postgres(folder):
         "COPY t (id) FROM STDIN → COPY 1",
         "SELECT * FROM t WHERE id = 7 → 1 row: 7, ***",
         "SELECT 1 / 0 → !ERROR: division by zero",
+        'DELETE FROM missing WHERE id = $1 → !ERROR: relation "missing" does not exist',
+        "SELECT 1 / 0 → !ERROR: division by zero",
+        "COMMIT → !ROLLBACK",
     ]
 
 
@@ -113,6 +125,11 @@ def test_redis_py_and_redis(folder):
         lock = client.lock("lock:7", timeout=300)
         lock.acquire(token="me")
         client.pipeline().incr("n").get("missing").execute()
+        with client.pipeline() as watched, suppress(redis.WatchError):
+            watched.watch("n")
+            watched.incr("n")
+            watched.multi()
+            watched.decr("n").execute()
         lock.release()
     events = decode(chunks)
     assert SECRET not in repr(events)
@@ -124,4 +141,5 @@ def test_redis_py_and_redis(folder):
         "GET missing → QUEUED",
         "EXEC (INCRBY n, GET missing) → [1, nil]",
     ]
+    assert "EXEC (DECRBY n) → !nil" in lines
     assert lines[-1] == f"EVALSHA {lock.lua_release.sha[:7]} lock:7 me → 1"

@@ -237,6 +237,44 @@ def test_application_that_rejects_every_request_is_vacuous(run, tmp_path):
     assert (outcome.verdict, outcome.answered) == ("vacuous", 0)
 
 
+POLLED_QUEUE = """
+listener = socket.create_server(('127.0.0.1', {client}))
+due = 0
+while True:
+    with listener.accept()[0] as connection:
+        if connection.recv(999):
+            has_job = time.time() > due
+            due = time.time() + 0.5 if has_job else due
+            connection.send(b'HTTP/1.1 200 OK\\r\\nContent-Length: 2\\r\\n\\r\\n' + (b'J7' if has_job else b'[]'))
+"""
+POLLER = """
+while True:
+    try:
+        with socket.create_connection(('127.0.0.1', {queue.client})) as connection:
+            connection.send(b'GET /jobs HTTP/1.1\\r\\n\\r\\n')
+            connection.recv(999)
+    except OSError:
+        pass
+    time.sleep(0.03)
+"""
+
+
+def test_random_faults_prefer_the_polls_that_find_work_and_replay_exactly(tmp_path):
+    path = tmp_path / "poll.toml"
+    path.write_text(
+        python_table("server.queue", POLLED_QUEUE, "ports = ['client']")
+        + python_table("server.poller", POLLER, "driver = true")
+    )
+    lost = []
+    with open_sweep(path, for_s=10, faults="partition") as (launcher, plan):
+        for seed in range(3):
+            records = StoryRecords()
+            outcome = run_program(launcher, choose_setup(plan, seed), records.add)
+            assert run_program(launcher, outcome.setup).trace_hash == outcome.trace_hash
+            lost += [each.result for each in records.requests.values() if each.loss == "response"]
+    assert lost.count("200 J7") > lost.count("200 []")  # although only one poll in about 15 finds a job
+
+
 def test_server_that_the_application_never_reaches_gets_a_warning(run):
     idle = python_table("server.db", API, "ports = ['client']\nproxied = ['client']")
     outcome = run(describe_shop(idle + check_table("true", "true")))

@@ -1,0 +1,189 @@
+"""When an application is dead after its faults, and how long a run waits to find out."""
+
+import pytest
+
+from tests.cluster.external.application.stage import STANDBY, WORKER, Stage
+from tests.cluster.net.decoding.conversations import READY, STARTUP, pg, pg_error, resp
+
+ORDER = "POST /orders"
+
+
+def work_until_fault(request=ORDER, after_s=0, **fault):
+    stage = Stage()
+    stage.http(request, 200, count=12, after_s=after_s)
+    stage.fault(**fault)
+    return stage
+
+
+def test_application_that_works_again_is_not_kept_waiting():
+    stage = work_until_fault()
+    assert stage.end(lambda: stage.http(ORDER, 200)) == ""
+    assert (round(stage.since_fault_s), stage.ending.notes, stage.ending.doubt) == (2, [], "")
+
+
+@pytest.mark.parametrize(
+    ("fail", "error"),
+    [
+        (lambda stage: stage.http(ORDER, 500), "500 X"),
+        (lambda stage: stage.http(ORDER, None, after_s=10), "no response"),
+        (lambda stage: stage.talk(b"POST /orders HTTP/1.1\r\n\r\n", b""), "no response"),
+        (lambda stage: stage.talk(b"POST /orders HTTP/1.1\r\n\r\n").fail(stage.now_us), "no response"),
+        (lambda stage: stage.connect().fail_to_connect(stage.now_us), "no connection"),
+    ],
+)
+def test_kind_that_fails_throughout_the_wait_is_dead(fail, error):
+    stage = work_until_fault()
+    text = stage.end(lambda: fail(stage))
+    assert text.startswith("`POST /orders` from user to api had succeeded 12 times, but only failed in the 9")
+    assert text.endswith(error)
+
+
+def test_refused_logins_count_against_the_query_that_they_prevent():
+    stage = Stage()
+    stage.talk(STARTUP, READY, pg("Q", "DELETE FROM t"), pg("C", "DELETE 1") + READY)
+    stage.fault()
+    text = stage.end(lambda: stage.talk(STARTUP, pg_error("too many clients", "FATAL")))
+    assert text.startswith("`DELETE FROM t`")
+    assert text.endswith("FATAL: too many clients")
+
+
+def test_working_reads_and_health_checks_do_not_hide_dead_writes():
+    stage = work_until_fault()
+
+    def drive():
+        stage.http("GET /health", 200)
+        stage.http("GET /orders", 200)
+        stage.http(ORDER, 200, source=WORKER)
+        stage.http(ORDER, 500)
+
+    assert stage.end(drive).startswith("`POST /orders` from user")
+
+
+def test_success_between_two_faults_is_no_recovery():
+    stage = work_until_fault()
+    stage.http(ORDER, 200)
+    stage.fault()
+    assert stage.end(lambda: stage.http(ORDER, 500))
+
+
+@pytest.mark.parametrize(("fault_s", "recovery_s", "is_dead"), [(1, 89, False), (1, 100, True), (40, 100, False)])
+def test_wait_grows_with_the_longest_fault(fault_s, recovery_s, is_dead):
+    stage = work_until_fault(for_s=fault_s)
+    assert bool(stage.end(lambda: stage.http(ORDER, 200 if stage.since_fault_s > recovery_s else 503))) == is_dead
+
+
+@pytest.mark.parametrize("times_s", [[1, 3, 7, 15, 31, 63, 127], list(range(1, 200, 5))])
+def test_wait_outlasts_a_callers_backoff(times_s):
+    stage = work_until_fault()
+    due_s = list(times_s)
+
+    def drive():
+        if stage.since_fault_s >= due_s[0]:
+            del due_s[0]
+            stage.http(ORDER, 500)
+
+    assert stage.end(drive)
+
+
+def test_refusal_is_an_answer_but_qualifies_the_pass():
+    stage = work_until_fault()
+    assert stage.end(lambda: stage.http(ORDER, 409)) == ""
+    assert stage.ending.doubt == "`POST /orders` did not succeed again after the faults"
+
+
+def test_caller_that_gives_up_proves_nothing():
+    stage = work_until_fault()
+    stage.http(ORDER, 500, count=5)
+    assert stage.end() == ""
+    assert stage.since_fault_s < 10
+    assert stage.ending.notes[0].endswith("(500 X); to test recovery, user must keep trying for 91 s")
+
+
+def test_kind_that_is_no_longer_sent_gets_a_note():
+    stage = work_until_fault()
+    assert (stage.end(), stage.ending.doubt) == ("", "")
+    assert "no longer sent" in stage.ending.notes[0]
+
+
+def test_request_without_a_timeout_may_be_a_long_poll():
+    stage = work_until_fault()
+    stage.talk(b"POST /orders HTTP/1.1\r\n\r\n")
+    assert stage.end() == ""
+    assert "give the caller a timeout" in stage.ending.notes[0]
+    assert stage.ending.doubt
+
+
+def test_blocking_read_neither_fails_nor_delays_the_run():
+    stage = Stage()
+    for _ in range(12):
+        stage.talk(resp("BLPOP", "jobs", "0"), resp("jobs", "1"))
+    stage.fault()
+    stage.talk(resp("BLPOP", "jobs", "0"))
+    assert (stage.end(), stage.ending.notes, round(stage.since_fault_s)) == ("", [], 2)
+
+
+@pytest.mark.parametrize(
+    ("usual_s", "has_producer", "is_dead"), [(0, False, True), (1, False, False), (0, True, False)]
+)
+def test_timeouts_of_a_get_are_failures_unless_it_looks_like_a_long_poll(usual_s, has_producer, is_dead):
+    stage = Stage()
+    stage.http(ORDER, 200, count=12 if has_producer else 0)
+    stage.http("GET /events", 200, count=12, after_s=usual_s)
+    stage.fault()
+    assert bool(stage.end(lambda: stage.http("GET /events", None, after_s=5))) == is_dead
+
+
+def test_former_leader_may_fail_what_another_server_handles():
+    stage = work_until_fault()
+
+    def drive():
+        stage.http(ORDER, 503)
+        stage.http(ORDER, 200, target=STANDBY)
+
+    assert stage.end(drive) == ""
+
+
+def test_failed_connection_before_a_successful_one_is_no_failure():
+    stage = work_until_fault()
+
+    def drive():
+        stage.connect().fail_to_connect(stage.now_us)
+        stage.http("GET /health", 200)
+
+    assert stage.end(drive) == ""
+    assert stage.since_fault_s < 10
+
+
+def test_kind_that_failed_before_any_fault_is_not_blamed_on_one():
+    stage = Stage()
+    stage.http(ORDER, 200, count=12)
+    stage.http(ORDER, 503, count=3)
+    stage.fault()
+    assert stage.end(lambda: stage.http(ORDER, 503)) == ""
+
+
+@pytest.mark.parametrize(
+    ("verb", "down", "excuse"),
+    [
+        ("action", (), "an action"),
+        ("wipe", (), "a wipe"),
+        ("disk", (), "a disk fault"),
+        ("crash", (WORKER,), "the exit of worker"),
+    ],
+)
+def test_lasting_damage_excuses_an_outage(verb, down, excuse):
+    stage = work_until_fault(verb=verb)
+    stage.down.update(down)
+    assert stage.end(lambda: stage.http(ORDER, 500)) == ""
+    assert stage.ending.notes[0].endswith(f"may stay down after {excuse}")
+
+
+def test_waiting_does_not_turn_a_workers_restarts_into_failures():
+    stage = work_until_fault()
+    actions = set()
+
+    def drive():
+        stage.http(ORDER, 200 if stage.since_fault_s > 30 else 503)
+        actions.add(stage.exit(1, WORKER))
+
+    assert (stage.end(drive), actions) == ("", {"restart"})
