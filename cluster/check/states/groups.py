@@ -155,8 +155,10 @@ class Tally:
         notes = filter(
             None, (shift and shift.describe(), *group.advice.list_notes(fields), *tracker.list_notes(), group.raft.note)
         )
-        named = (substitute_names(group.names, note) for note in notes)
-        self.notes = list(dict.fromkeys((*self.notes, *named)))[:_NOTES_MAX]
+        self.add_notes([substitute_names(group.names, note) for note in notes])
+
+    def add_notes(self, notes: list[str]) -> None:
+        self.notes = list(dict.fromkeys((*self.notes, *notes)))[:_NOTES_MAX]
 
     def add_checks(self, counts: Mapping[str, int], gaps: Mapping[str, str]) -> None:
         self.counts.update(counts)

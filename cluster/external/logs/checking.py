@@ -123,6 +123,8 @@ class LogReport:
         """Return the verdict and its reason."""
         if self.violated_count:
             share = f"in {self.violated_count} of {self.test_count} tests" if self.test_count > 1 else ""
+            if self.mistake and not share:
+                return Verdict.VIOLATION, "unless the state lines are wrong"
             caution = "the state lines may be wrong" if self.mistake else ""
             return Verdict.VIOLATION, ", but ".join(filter(None, (share, caution)))
         if is_strict and self.list_warnings():
