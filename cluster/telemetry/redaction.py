@@ -17,6 +17,7 @@ from msgspec.structs import asdict, replace
 
 from cluster.commands.script import ScriptLine
 from cluster.server_file.passwords import MASK, is_ordinary, mask_passwords, mask_sentence
+from cluster.telemetry.check_output import Excerpt
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
@@ -59,6 +60,8 @@ class Redactor:
                 return value
             case StderrLine(text=text):  # a mask can be longer than its secret, and readers reject an oversized event
                 return replace(value, text=mask_passwords(text, self._secrets)[: max(len(text), STDERR_CHARS_MAX)])
+            case Excerpt():
+                return replace(value, head=self._mask_lines(value.head), tail=self._mask_lines(value.tail))
             case ServerInfo():
                 return replace(value, command=mask_passwords(value.command, self._command_secrets))
             case HistoryLine():
@@ -76,6 +79,9 @@ class Redactor:
             case dict():
                 return {key: self._visit(item, field) for key, item in value.items()}
         return type(value)(self._visit(item, field) for item in value) if type(value) in (tuple, list) else value
+
+    def _mask_lines(self, lines: Sequence[str]) -> tuple[str, ...]:
+        return tuple(mask_passwords(line, self._secrets) for line in lines)
 
     def _mask_history(self, line: HistoryLine) -> HistoryLine:
         if line.is_json:  # its ordinary words and numbers have a meaning, such as "append"

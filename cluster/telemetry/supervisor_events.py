@@ -13,6 +13,7 @@ import msgspec
 from cluster.commands.tuning import Tuning, TuningChange
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
+from cluster.telemetry.check_output import CheckOutput
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.exits import UnexpectedExit
 from cluster.telemetry.servers import ServerInfo
@@ -236,6 +237,7 @@ class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="ligh
     detail: ViolationDetail | None = None  # set if the state is "violated"
     # For a violation in a live lab, the bugs that have run since the last reset. If None, those of `LabOpened` apply.
     injected_bugs: tuple[str, ...] | None = None
+    output: CheckOutput | None = None  # of a violated `[check.NAME]`
 
 
 class AckedWritesVerified(msgspec.Struct, frozen=True, array_like=True, tag="acked"):

@@ -146,10 +146,7 @@ class UserNodeReport(LabReport, kw_only=True):
             "messages": {"total": counts.messages, "server": counts.non_client_messages, "dropped": counts.dropped},
             **(result.work.document() if result.work else {}),
             "metrics": dict(result.metrics),
-            "checks": {
-                check.check_name: {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
-                for check in list_checks(view)
-            },
+            "checks": {check.check_name: _describe_check(check) for check in list_checks(view)},
             "unchecked": self.unchecked,
             "witness": list(result.witness),
             "state_witness": format_state_witness(view),
@@ -166,6 +163,13 @@ class UserNodeReport(LabReport, kw_only=True):
             "vacuous": result.vacuous_reason,
             "exit_code": int(self.verdict.code),
         }
+
+
+def _describe_check(check: CheckStatusChanged) -> dict[str, object]:
+    fields: dict[str, object] = {"state": check.state, "evidence": check.evidence, "checked": check.checked_count}
+    if check.output:
+        fields["output"] = check.output.document()
+    return fields
 
 
 def list_checks(view: ClusterView) -> list[CheckStatusChanged]:

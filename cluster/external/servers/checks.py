@@ -7,11 +7,12 @@ ended and the drivers have stopped. Only that last run can give a verdict.
 from __future__ import annotations
 
 import asyncio
-import os
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from cluster.check.violation import OK, UNKNOWN, VIOLATED
+from msgspec.structs import replace
+
+from cluster.check.violation import OK
 from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND
 from cluster.external.application.work import WorkTally
@@ -19,19 +20,14 @@ from cluster.external.protocol.control import ProblemKind, RouterSpec
 from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.router.live_clock import LiveClock
-from cluster.external.servers.probes import COMMAND_RUNNER
+from cluster.external.servers.check_attempts import Attempt, attempt_check, find_decline
 from cluster.server_file.model import Check
-from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.text.phrases import format_count
-from cluster.text.plaintext import mask_controls
 
 _DRAIN_S = 1.0  # for the servers to finish the drivers' last requests
 # Each attempt starts a process, which costs the simulator far more than waiting does, so the interval doubles.
 _FIRST_RETRY_S = 0.5
 _RETRY_MAX_S = 10.0
-_OUTPUT_BYTES_MAX = 1 << 20
-_EVIDENCE_CHARS_MAX = 200  # it is a headline
 
 
 class ApplicationChecks:
@@ -69,8 +65,9 @@ class ApplicationChecks:
     async def run_first(self) -> None:
         """Report the first check that fails as an error in the file."""
         for check in self._spec.checks:
-            state, evidence = await self._run_until_true(check) if check.runs_first else (OK, "")
-            if state != OK:
+            attempt = await self._run_until_true(check) if check.runs_first else Attempt(OK)
+            if attempt.state != OK:
+                evidence = attempt.describe_error()
                 text = (
                     f"{check.table} failed before the work began: {evidence}; a check must print nothing and exit "
                     "with 0, so correct it, or set precheck = false if it can pass only after the work"
@@ -89,48 +86,29 @@ class ApplicationChecks:
         self._warn_of_unused_servers()
         # The checks that wait come first, so that the others also see what the application does while it catches up.
         for check in sorted(self._spec.checks, key=lambda each: not each.within_us):
-            state, evidence = await self._run_until_true(check)
+            state, evidence, output = await self._run_until_true(check)
             self._clock.update()
-            self._outbox.emit(CheckStatusChanged(self._clock.machine_us, check.name, state, evidence, checked_count=1))
+            at_us = self._clock.machine_us
+            self._outbox.emit(CheckStatusChanged(at_us, check.name, state, evidence, checked_count=1, output=output))
 
-    async def _run_until_true(self, check: Check) -> tuple[str, str]:
+    async def _run_until_true(self, check: Check) -> Attempt:
         now_s = asyncio.get_running_loop().time
-        deadline_s = now_s() + check.within_us / SECOND
+        began_s = now_s()
+        deadline_s = began_s + check.within_us / SECOND
         interval_s = _FIRST_RETRY_S
+        history = []
         while True:
             is_last = now_s() >= deadline_s
-            state, evidence = await self._run(check)
-            if state == OK or is_last:
-                return state, evidence
+            attempt = await self._run(check)
+            if attempt.output:
+                history.append((now_s() - began_s, attempt.output))
+            if attempt.state == OK or is_last:
+                break
             await asyncio.sleep(max(0, min(interval_s, deadline_s - now_s())))
             interval_s = min(2 * interval_s, _RETRY_MAX_S)
+        if attempt.output is None:
+            return attempt
+        return attempt._replace(output=replace(attempt.output, decline=find_decline(history)))
 
-    async def _run(self, check: Check) -> tuple[str, str]:
-        """Return the check's state and its evidence."""
-        timeout_s = self._spec.options.init_timeout_us / SECOND
-        program = os.path.basename(check.command[0])
-        command = ("/bin/sh", "-c", 'cd "$0" && exec "$@"', check.cwd, *check.command) if check.cwd else check.command
-        try:
-            async with asyncio.timeout(timeout_s):
-                status, output = await COMMAND_RUNNER.get()(command, check.env, _OUTPUT_BYTES_MAX)
-        except TimeoutError:
-            return UNKNOWN, f"{program} did not finish within {timeout_s:g} s (ready_timeout)"
-        except OSError as error:
-            return UNKNOWN, f"cannot execute {program}: {error.strerror}"
-        text = _summarize(mask_passwords(output.decode(errors="replace"), check.masked))
-        if status:
-            ending = f"exited with {status}" if status > 0 else f"was killed by signal {-status}"
-            text = f"{text} ({program} {ending})" if text else f"{program} {ending}"
-        return (VIOLATED if text else OK), text
-
-
-def _summarize(output: str) -> str:
-    """Return the line of a check's output that says most, and the number of the others."""
-    lines = [line for line in output.splitlines() if line.strip()]
-    if not lines:
-        return ""
-    if "Traceback (most recent call last):" in lines:
-        lines = lines[-1:]
-    text = mask_controls(" ".join(lines[0].split()))
-    text = text if len(text) <= _EVIDENCE_CHARS_MAX else f"{text[:_EVIDENCE_CHARS_MAX]}…"
-    return text + (f" (and {format_count(len(lines) - 1, 'more line')})" if lines[1:] else "")
+    async def _run(self, check: Check) -> Attempt:
+        return await attempt_check(check, self._spec.options.init_timeout_us / SECOND)

@@ -8,19 +8,17 @@ from __future__ import annotations
 import asyncio
 import os
 import re
-import signal
 import socket
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing, suppress
-from contextvars import ContextVar
 from functools import partial
 from typing import Final, NamedTuple
 
 from cluster.external.protocol.message import quote
+from cluster.external.servers.commands import COMMAND_RUNNER
 from cluster.external.servers.matching import search
 from cluster.net import http
 from cluster.net.loopback import Connection
-from cluster.processes.environment import server_environment
 from cluster.server_file.model import MembersProbe, Probe
 from cluster.server_file.passwords import mask_passwords
 
@@ -129,36 +127,8 @@ async def _request(
         raise ProbeFailed(os.strerror(error.errno).lower() if error.errno else str(error)) from None
 
 
-async def _run_process(command: Sequence[str], env: Mapping[str, str], bytes_max: int) -> tuple[int, bytes]:
-    process = await asyncio.create_subprocess_exec(
-        *command,
-        env={**server_environment(), **env},
-        stdin=asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.STDOUT,
-        start_new_session=True,
-    )
-    assert process.stdout is not None
-    output = b""
-    try:
-        while data := await process.stdout.read(bytes_max):
-            output = (output + data)[:bytes_max]
-        status = await process.wait()
-    except asyncio.CancelledError:
-        with suppress(ProcessLookupError, PermissionError):
-            os.killpg(process.pid, signal.SIGKILL)
-        raise
-    return status, output
-
-
-# The simulator replaces it, so that the command runs in virtual time too.
-COMMAND_RUNNER: Final[ContextVar[Callable[[Sequence[str], Mapping[str, str], int], Awaitable[tuple[int, bytes]]]]] = (
-    ContextVar("command runner", default=_run_process)
-)
-
-
 async def _run_command(command: Sequence[str], env: Mapping[str, str], bytes_max: int) -> str:
-    status, output = await COMMAND_RUNNER.get()(command, env, bytes_max)
+    status, output, _ = await COMMAND_RUNNER.get()(command, env, bytes_max)
     text = output.decode(errors="replace")
     if status:
         raise ProbeFailed(f"{os.path.basename(command[0])} exited with status {status}", text.strip())

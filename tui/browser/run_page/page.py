@@ -77,6 +77,7 @@ class Page:
         story = build_failure_story(run.records, self.diagnosis)
         parts = [*(self._render_story(story) if story else ()), self._table(self._list_summary(story), "summary")]
         parts.append('<p>The <a href="#checks">checks, notes and warnings</a> are at the end.</p>')
+        parts += self._render_check_output()
         if missed:
             parts += [f"<h2>{heading}</h2>", *self._render_missed(missed)]
         if facts:
@@ -105,6 +106,15 @@ class Page:
         yield from (f"<p>{self._escape(remark)}</p>" for remark in story.remark.splitlines())
         yield "</section>"
         yield draw_story(story, self.run, self._escape)
+
+    def _render_check_output(self) -> Iterator[str]:
+        for name, check in self.run.view.checks.items():
+            if check.output is None:
+                continue
+            for stream, excerpt in (("output", check.output.stdout), ("error", check.output.stderr)):
+                if lines := excerpt.list_lines():
+                    yield f"<h2>Standard {stream} of the check {self._escape(name)}</h2>"
+                    yield self._pre("\n".join(lines))
 
     def _list_summary(self, story: FailureStory | None) -> list[Row]:
         run, view = self.run, self.run.view

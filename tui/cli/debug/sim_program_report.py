@@ -6,9 +6,11 @@ import shlex
 import sys
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import partial
 from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
+from cluster.causes.own.failure_story.checks import describe_wait
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
 from cluster.external.sim.run.outcome import Extension, ProgramOutcome
@@ -28,6 +30,7 @@ from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count, pluralize
 from cluster.text.plaintext import mask_controls
+from tui.cli.check_rows import name_rows, output_rows
 from tui.cli.debug.sim_coverage import coverage_rows, wrap_items
 from tui.cli.exits import GOOD, UNKNOWN
 from tui.cli.launcher_name import with_launcher_name
@@ -72,7 +75,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
         rows += _failure_rows(failure, totals, is_sweep, has_messages=kind.has_messages)
     if totals.divergence:
         rows += _divergence_rows(totals.divergence)
-    rows = [(label, report.name_servers(text)) for label, text in rows]
+    rows = name_rows(rows, report.name_servers)
     rows += [("page", path) for path in dict.fromkeys((report.page, *(each.page for each in failures))) if path]
     repro = "" if totals.divergence else next(filter(None, (each.repro for each in failures)), "")
     rows += [*_next_step_rows(report, repro, argv, log_dir), _verdict_row(report)]
@@ -315,6 +318,9 @@ def _failure_rows(failure: FailureGroup, totals: ProgramTotals, is_sweep: bool, 
         rows = [(VACUOUS if finding.code in (VACUOUS, UNRECOVERED) else "unknown", finding.evidence)]
     else:
         rows = [("violation", f"{display_check(finding.check)}: {finding.evidence}")]
+    if finding.output:
+        rows += output_rows(finding.output)
+        rows += list_rows("  within", describe_wait(finding.output))
     if outcome.hint:
         rows.append(("  hint", outcome.hint))
     rows += _need_rows(failure, totals, "  needs")
@@ -344,7 +350,7 @@ def _failure_rows(failure: FailureGroup, totals: ProgramTotals, is_sweep: bool, 
         *_capped_rows(witness_label, finding.witness, _WITNESS_LINES_MAX),
         *_cause_rows(failure),
     ]
-    rows = [(label, _name_servers(failure, text)) for label, text in rows]
+    rows = name_rows(rows, partial(_name_servers, failure))
     outdated = " (an earlier version, which could not be replaced)" if failure.is_repro_outdated else ""
     return [*rows, ("  repro", (failure.repro or "not written") + outdated)] if is_sweep else rows
 

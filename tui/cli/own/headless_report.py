@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
+from functools import partial
 
+from cluster.causes.own.failure_story.checks import describe_wait
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.core.types import sorted_by_number
 from cluster.runtime.standard_streams import TerminalText
@@ -29,6 +31,7 @@ from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from tui.cli.check_rows import name_rows, output_rows
 from tui.cli.lab.summary import fault_rows, format_operations, format_time, other_command_rows
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
@@ -72,7 +75,7 @@ def format_own_report(
         rows.append(("hint", report.result.hint))
     rows.append(("logs", lab.log_dir))
     rows += [(label, text) for label, text in next_steps.items() if text]
-    rows = [(label, name_servers(view, text)) for label, text in (*rows, _verdict_row(report))]
+    rows = name_rows([*rows, _verdict_row(report)], partial(name_servers, view))
     style = ReportStyle(sys.stdout)
     top = style.format_story(story) if story else [mask_controls(", ".join(heading))]
     return TerminalText("\n".join([*top, *style.format_rows(rows)]))
@@ -124,7 +127,7 @@ def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
         *_quantile_rows(result.metrics, "latency"),
         # This name is too long for the label column.
         *[("", f"{name} time: {text}") for name, text in _quantile_rows(result.metrics, "propagation")],
-        *[_check_row(check) for check in list_checks(view) if check.check_name not in report.unchecked],
+        *_detailed_check_rows(report),
         *unchecked_rows(report),
         *list_rows("state", format_state_witness(view)),
         *list_rows("witness", result.witness),
@@ -237,6 +240,15 @@ def _quantile_rows(metrics: dict[str, float], metric: str) -> list[Row]:
     values = [f"{quantile} {metrics[key]:.1f} ms" for quantile, key in keys.items() if key in metrics]
     scope = "; lost values excluded" if metric == "propagation" and metrics.get("lost") else ""
     return [(metric, ", ".join(values) + scope)] if values else []
+
+
+def _detailed_check_rows(report: UserNodeReport) -> Iterator[Row]:
+    for check in list_checks(report.reporter.view):
+        if check.check_name not in report.unchecked:
+            yield _check_row(check)
+        if check.output:
+            yield from output_rows(check.output)
+            yield from (("  within", text) for text in describe_wait(check.output))
 
 
 def _check_row(check: CheckStatusChanged) -> Row:

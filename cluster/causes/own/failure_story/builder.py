@@ -10,6 +10,7 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
+from cluster.causes.own.failure_story.checks import describe_stderr, describe_wait
 from cluster.causes.own.failure_story.context import Context
 from cluster.causes.own.failure_story.legacy import read_cause
 from cluster.causes.own.failure_story.milestones import add_milestones
@@ -90,7 +91,14 @@ def build_failure_story(
         "other witness row": sum(line not in lines for line in story.lines),
     }
     has_fault = any(fault.verb != EXIT for fault in ranked)
-    remarks = [*story.remark.splitlines(), *dict.fromkeys(line.remark for line in lines), request_remark]
+    output = records.violations[check].output
+    check_remarks = [*describe_wait(output), *describe_stderr(output)] if output else []
+    remarks = [
+        *check_remarks,
+        *story.remark.splitlines(),
+        *dict.fromkeys(line.remark for line in lines),
+        request_remark,
+    ]
     remarks.append("" if has_fault else "No injected fault precedes this.")
     remarks.append(_describe_omissions(focus, [fault for fault in ranked if fault not in faults], omitted))
     if (diagnosis.runs or diagnosis.untested) and not causes:
@@ -111,7 +119,7 @@ def build_failure_story(
         # The final reads wait until one leader remains, so these two are one moment.
         case [*_, StoryLine(kind="role") as role, last] if check == DURABILITY and role.time == last.time:
             shown[-2:] = [replace(last, nodes=last.nodes + role.nodes, text=f"{role.text}, and {last.text}")]
-    remark = "\n".join(display(each, is_users=each == request_remark) for each in remarks if each)
+    remark = "\n".join(display(each, is_users=each in (request_remark, *check_remarks)) for each in remarks if each)
     return FailureStory(check, display(story.headline, is_users=is_application_check), tuple(shown), remark)
 
 

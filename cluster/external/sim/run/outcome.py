@@ -19,6 +19,7 @@ from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
 from cluster.server_file.passwords import mask_passwords
+from cluster.telemetry.check_output import CheckOutput
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.script.results import LineResult
@@ -62,6 +63,7 @@ class Finding(msgspec.Struct, frozen=True):
     witness: tuple[str, ...] = ()
     node: NodeId = ""  # that hung
     is_of_state: bool = False  # whether the check reads the state that the nodes report
+    output: CheckOutput | None = None  # of a `[check.NAME]`
 
     @property
     def kind(self) -> tuple[str, str]:

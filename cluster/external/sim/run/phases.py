@@ -488,7 +488,7 @@ class Run(ABC):
             ]
             is_named = name == NO_CRASHES and self._setup.is_explored
             code = name_crash(check.evidence, self._launcher.kind.list_secrets()) if is_named else ""
-            findings += problems or [Finding(name, code, check.evidence)]
+            findings += problems or [Finding(name, code, check.evidence, output=check.output)]
         if violation := revisions.violation:  # last, because a lost write or a stale read also has a wrong revision
             findings.append(Finding(revisions.name, "", violation.status.evidence, violation.witness))
         return tuple(findings)

@@ -239,6 +239,7 @@ def _describe_group(group: FailureGroup) -> dict[str, object]:
         "monitor": finding.check,
         "code": finding.code,
         "evidence": finding.evidence,
+        **({"output": finding.output.document()} if finding.output else {}),
         "story": story and story.document(),
         "witness": list(finding.witness),
         **({"hint": outcome.hint} if outcome.hint else {}),

@@ -24,7 +24,7 @@ from cluster.external.programs.crash_logs import trace_error
 from cluster.external.protocol import control
 from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers.cluster import ServerCluster
-from cluster.external.servers.probes import COMMAND_RUNNER
+from cluster.external.servers.commands import COMMAND_RUNNER
 from cluster.external.sim.run.diagnostics import save_log
 from cluster.external.sim.run.parts import find_earlier
 from cluster.external.sim.runtimes.native.settings import inherit_variables

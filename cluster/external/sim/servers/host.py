@@ -31,7 +31,7 @@ class Host:
 
     Attributes:
         inbox: The lines for the program's next turn.
-        on_stdout: Receives what an adapter writes.
+        on_stdout: Receives what an adapter or a check writes.
         on_signal: Receives the process ID and the number of each signal that an action sends to its server.
         on_connect: Receives each connection that the program opens.
         process_files: The latest files that the program has sent of its /proc, by process ID and name.

@@ -14,6 +14,7 @@ from functools import partial
 from typing import Final
 
 from cluster.core.types import MS, SECOND, Micros
+from cluster.external.servers.commands import CommandResult
 from cluster.external.sim.disk.machine import Machine
 from cluster.external.sim.runtimes.native.launch import ServerRuntime
 from cluster.external.sim.runtimes.native.settings import choose_uptime_ns
@@ -33,6 +34,7 @@ NANOS_PER_US: Final = 1_000
 _BUSY_LIMIT_S: Final = 20.0  # a server can compute for seconds as it starts or recovers
 _TIMER_TICK_US: Final = MS  # timers fire together, as in a kernel without high-resolution ones, which saves turns
 _LOG_TAIL_LINES: Final = 200
+_SEPARATE_LOG: Final = 2  # as in runtime/transfers.c
 # From a fast SSD to a cloud volume. An early acknowledgement shows only if the sync takes longer than the response.
 _SYNC_TIMES_US: Final = (1 * MS, 2 * MS, 5 * MS, 10 * MS)
 _BOOT_TIMES_NS: Final = (30 * 10**9, 90 * 10**9)  # from the kernel's start to a server's
@@ -77,6 +79,7 @@ class Program:
     process: NodeProcess | None = None  # from its first turn, so that two programs never run at once
     is_paused: bool = False
     has_exited: bool = False
+    has_separate_log: bool = False  # whether its stdout is a log that arrives in packets
     held_packets: list[bytes] | None = None  # see `stagger`
 
 
@@ -193,21 +196,29 @@ class Programs:
             self._handle_output(program, Turn(stderr=[line.decode(errors="replace") for line in rest.splitlines()]))
 
     async def run_probe(
-        self, command: Sequence[str], variables: Mapping[str, str], bytes_max: int
-    ) -> tuple[int, bytes]:
-        """Run a probe's command, and return its exit status and the start of its output."""
+        self, command: Sequence[str], variables: Mapping[str, str], bytes_max: int, *, separates_streams: bool = False
+    ) -> CommandResult:
+        """Run the command of a probe or a check. See `RunCommand`."""
         exits = asyncio.Queue[NodeExited]()
-        output = bytearray()
+        stdout = bytearray()
+        stderr = bytearray()
 
-        def collect(turn: Turn) -> None:
-            output.extend("".join(f"{line}\n" for line in turn.stderr).encode()[: bytes_max - len(output)])
+        def collect(stream: bytearray, data: bytes) -> None:
+            stream.extend(data[: bytes_max - len(stream)])
 
-        program = self.start(
-            f"the probe {os.path.basename(command[0])}", command, build_environment(variables), exits.put_nowait
-        )
-        program.on_turn = collect
+        def collect_log(turn: Turn) -> None:
+            text = "".join(f"{line}\n" for line in turn.stderr)
+            collect(stderr if separates_streams else stdout, text.encode())
+
+        name = f"the probe {os.path.basename(command[0])}"
+        settings = {"logs_stdout": _SEPARATE_LOG} if separates_streams else {}
+        program = self.start(name, command, build_environment(variables), exits.put_nowait, settings=settings)
+        program.on_turn = collect_log
+        program.host.on_stdout = partial(collect, stdout)
+        program.has_separate_log = separates_streams
         try:
-            return (await exits.get()).status, bytes(output)
+            exited = await exits.get()
+            return CommandResult(exited.status, bytes(stdout), bytes(stderr))
         finally:
             self.kill(program)
 
@@ -260,6 +271,8 @@ class Programs:
         else:
             program.host.send(program.held_packets + turn.lines)
             program.held_packets = None
+        if program.has_separate_log:  # the trace hash covers no log
+            turn.lines = [line for line in turn.lines if not line.startswith(b"stdout ")]
         if turn.stderr or turn.has_reports:
             program.on_turn(turn)
         if self.debugger is not None:

@@ -1,0 +1,81 @@
+"""`CheckOutput`: what the command of a failed `[check.NAME]` printed, as events and repros store it."""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.core.types import Micros
+from cluster.text.phrases import format_count
+
+_TRACEBACK = "Traceback (most recent call last):"
+_SUMMARY_CHARS_MAX = 200  # it is a headline
+
+
+class Excerpt(msgspec.Struct, frozen=True):
+    """The lines of one stream that are not blank. Of a long stream, `omitted` lines before the `tail` are missing."""
+
+    head: tuple[str, ...] = ()
+    omitted: int = 0
+    tail: tuple[str, ...] = ()
+
+    @property
+    def line_count(self) -> int:
+        return len(self.head) + self.omitted + len(self.tail)
+
+    def list_lines(self) -> list[str]:
+        """Return the lines, with one more in place of the omitted ones."""
+        gap = [f"[{format_count(self.omitted, 'line')} omitted]"] if self.omitted else []
+        return [*self.head, *gap, *self.tail]
+
+    def summarize(self) -> str:
+        """Return the line that says most, and the number of the others."""
+        lines = self.list_lines()
+        if not lines:
+            return ""
+        if _TRACEBACK in lines:
+            return _abridge(lines[-1])
+        if self.line_count == 1:
+            return _abridge(lines[0])
+        return f"{_abridge(lines[0])} (and {format_count(self.line_count - 1, 'more line')})"
+
+
+class Decline(msgspec.Struct, frozen=True):
+    """How far a check's output has shrunk: in lines or, if `is_number`, in the number that its only line has."""
+
+    peak: int
+    last: int
+    is_number: bool = False
+
+
+class CheckOutput(msgspec.Struct, frozen=True):
+    """The last attempt at a check.
+
+    Attributes:
+        status: The exit code, or the negated number of a signal.
+        within_us: For how long the check was repeated.
+        decline: Set if the output was still shrinking at the end of that time.
+    """
+
+    stdout: Excerpt = Excerpt()
+    stderr: Excerpt = Excerpt()
+    status: int = 0
+    within_us: Micros = 0
+    decline: Decline | None = None
+
+    @property
+    def findings(self) -> Excerpt:
+        """The stream that says what is wrong. Standard error often has only a library's warnings."""
+        return self.stdout if self.stdout.head else self.stderr
+
+    def document(self) -> dict[str, object]:
+        return {
+            "stdout": self.stdout.list_lines(),
+            "stderr": self.stderr.list_lines(),
+            "status": self.status,
+            "still_shrinking": self.decline is not None,
+        }
+
+
+def _abridge(line: str) -> str:
+    text = " ".join(line.split())
+    return text if len(text) <= _SUMMARY_CHARS_MAX else f"{text[:_SUMMARY_CHARS_MAX]}…"
