@@ -490,6 +490,7 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     traffic.StdinWritten: _keep_state,
     traffic.CrashObserved: _on_crash_observed,
     traffic.MilestoneReached: _keep_state,
+    traffic.DriverStopped: _keep_state,
     traffic.RequestsLogged: _on_requests_logged,
     traffic.InterceptionChanged: _on_traffic_event,
     traffic.RunChecked: _on_traffic_event,

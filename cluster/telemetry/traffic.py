@@ -326,6 +326,14 @@ class CrashObserved(msgspec.Struct, frozen=True, array_like=True, tag="own-crash
     request: int = 0
 
 
+class DriverStopped(msgspec.Struct, frozen=True, array_like=True, tag="driver-stop"):
+    """The work has ended, so a driver that was still running was sent `signal`, such as "SIGTERM"."""
+
+    at_us: Micros
+    node: NodeId
+    signal: str
+
+
 class MilestoneReached(msgspec.Struct, frozen=True, array_like=True, tag="milestone"):
     """In an explored run, `node` has logged a line that matches the server file's milestone `name`.
 
@@ -463,6 +471,7 @@ TrafficEvent = (
     | StdinWritten
     | CrashObserved
     | MilestoneReached
+    | DriverStopped
     | PhaseChanged
     | MessagesManipulated
     | InterceptionChanged

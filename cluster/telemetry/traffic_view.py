@@ -24,6 +24,7 @@ from cluster.telemetry.traffic import (
     PHASE_STARTING,
     STDERR_LINES_MAX,
     CrashObserved,
+    DriverStopped,
     InterceptionChanged,
     MessageRecord,
     MessagesLogged,
@@ -103,7 +104,7 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
             return replace(traffic, states={**traffic.states, event.node: state})
         case StateViolated():
             return replace(traffic, state_violations=(*traffic.state_violations, event)[:_STATE_VIOLATIONS_MAX])
-        case StdinWritten() | CrashObserved() | MilestoneReached() | RequestsLogged():
+        case StdinWritten() | CrashObserved() | MilestoneReached() | DriverStopped() | RequestsLogged():
             return traffic
 
 

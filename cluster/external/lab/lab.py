@@ -9,6 +9,7 @@ import asyncio
 import os
 import random
 import re
+import signal
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
@@ -321,6 +322,9 @@ class UserNodeLab(Lab):
     def _stop_drivers(self) -> None:
         self.launcher.held_down.update(self.target.drivers)
         for node in self.target.drivers:
+            if self.fleet.has_process(node):
+                stop_signal = signal.Signals(self.target.programs[node].stop_signal or signal.SIGTERM)
+                self.event_hub.emit(traffic.DriverStopped(now_us(), node, stop_signal.name))
             self.launcher.stop_node(node, "the work ended")
 
     def _describe_omissions(self) -> list[str]:

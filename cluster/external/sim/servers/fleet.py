@@ -32,6 +32,7 @@ from cluster.server_file.model import Server
 from cluster.server_file.passwords import mask_passwords
 from cluster.supervisor.fleet import STOP_GRACE_S
 from cluster.telemetry.events import Event, ProcessChanged, UnexpectedExit
+from cluster.telemetry.traffic import DriverStopped
 from cluster.telemetry.violations import ViolationDetail
 from cluster.text.stderr_errors import quote_last_line
 
@@ -179,6 +180,8 @@ class ServerFleet:
         for member in self._drivers:
             member.is_held_down = member.has_finished = True
             if member.program is not None and not member.is_stopping:
+                server = member.server
+                self._emit(DriverStopped(self._clock.lab_us, server.node, server.stop_signal or "SIGTERM"))
                 self._stop_gracefully(member, member.program)
 
     def _initialize(self, member: _Member) -> None:
