@@ -7,7 +7,6 @@ import msgspec
 from cluster.core.types import Micros
 from cluster.text.phrases import format_count
 
-_TRACEBACK = "Traceback (most recent call last):"
 _SUMMARY_CHARS_MAX = 200  # it is a headline
 
 
@@ -17,6 +16,7 @@ class Excerpt(msgspec.Struct, frozen=True):
     head: tuple[str, ...] = ()
     omitted: int = 0
     tail: tuple[str, ...] = ()
+    has_traceback: bool = False  # of Python, whose last line has the error
 
     @property
     def line_count(self) -> int:
@@ -32,7 +32,7 @@ class Excerpt(msgspec.Struct, frozen=True):
         lines = self.list_lines()
         if not lines:
             return ""
-        if _TRACEBACK in lines:
+        if self.has_traceback:
             return _abridge(lines[-1])
         if self.line_count == 1:
             return _abridge(lines[0])

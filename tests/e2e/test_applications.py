@@ -36,6 +36,12 @@ async def test_check_finds_a_retry_after_a_lost_response(labs):
     assert "raft" not in load_modes_for(view).by_name
 
 
+async def test_failed_check_keeps_both_streams(labs):
+    check = check_table("audit", "echo old call >&2; echo charged twice", "precheck = false")
+    status = (await finish(await start_text(labs, describe_shop(check)))).checks["audit"]
+    assert (status.evidence, status.output.stderr.head) == ("charged twice", ("old call",))
+
+
 async def test_check_that_fails_at_first_ends_the_run_before_a_driver_starts(labs):
     lab = await start_text(labs, describe_shop(check_table("typo", "echo no such table")))
     assert (lab.view.traffic.phase, lab.view.traffic.is_usage_error) == (PHASE_FAILED, True)

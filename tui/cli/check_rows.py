@@ -1,9 +1,10 @@
-"""The rows of a detailed report that quote the output of a failed `[check.NAME]`."""
+"""The rows of a detailed report that quote and explain a failed `[check.NAME]`."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+from cluster.causes.own.failure_story.model import FailureStory
 from cluster.telemetry.check_output import CheckOutput
 from tui.cli.script_report import Row
 
@@ -14,6 +15,10 @@ _STDERR = "  stderr"
 def output_rows(output: CheckOutput) -> list[Row]:
     rows = [(_STDOUT, line) for line in output.stdout.list_lines()]
     return rows + [(_STDERR, line) for line in output.stderr.list_lines()]
+
+
+def advice_rows(story: FailureStory | None) -> list[Row]:
+    return [("  note", text) for text in story.advice] if story else []
 
 
 def name_rows(rows: Iterable[Row], name_servers: Callable[[str], str]) -> list[Row]:

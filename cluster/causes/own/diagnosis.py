@@ -40,6 +40,32 @@ class Cause(msgspec.Struct, frozen=True):
     condition: str = ""
 
 
+class LateResult(msgspec.Struct, frozen=True):
+    """The last attempt at a failed check, in a run that was continued beyond the check's `within`.
+
+    Attributes:
+        after_us: Its time, counted as `within` is.
+        evidence, line_count: What it found, or "" if it passed, and the length of that output.
+    """
+
+    after_us: Micros
+    evidence: str = ""
+    line_count: int = 0
+    is_budget_spent: bool = False
+
+    @property
+    def passes(self) -> bool:
+        return not self.evidence
+
+    def document(self) -> dict[str, object]:
+        return {
+            "passes": self.passes,
+            "after_us": self.after_us,
+            "evidence": self.evidence,
+            "budget_spent": self.is_budget_spent,
+        }
+
+
 class Diagnosis(msgspec.Struct, frozen=True):
     """The decisive causes of the failure of `check`, the most specific first.
 
@@ -48,6 +74,8 @@ class Diagnosis(msgspec.Struct, frozen=True):
         untested: The number of events for which the budget did not suffice.
         unknown: For a run that could not be checked, the reason, followed by its loop or a hung node's stack.
         code, node: The kind of failure, and the node that hung, if any.
+        blames_stop: Whether the drivers' stop signal explains the failure.
+        late, unshrunk_late: The result of continuing the run and, if that passes, the run before shrinking.
     """
 
     check: str
@@ -58,6 +86,9 @@ class Diagnosis(msgspec.Struct, frozen=True):
     unknown: tuple[str, ...] = ()
     code: str = ""
     node: NodeId = ""
+    blames_stop: bool = False
+    late: LateResult | None = None
+    unshrunk_late: LateResult | None = None
 
 
 def summarize_experiments(diagnosis: Diagnosis) -> str:

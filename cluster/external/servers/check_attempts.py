@@ -70,7 +70,7 @@ def build_excerpt(data: bytes, passwords: Sequence[str]) -> Excerpt:
     head = tuple(map(_clean_line, lines[:_HEAD_LINES]))
     rest = lines[_HEAD_LINES:]
     tail = tuple(map(_clean_line, rest[-_TAIL_LINES:]))
-    return Excerpt(head, len(rest) - len(tail), tail)
+    return Excerpt(head, len(rest) - len(tail), tail, has_traceback="Traceback (most recent call last):" in lines)
 
 
 def _clean_line(line: str) -> str:

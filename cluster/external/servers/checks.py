@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -21,6 +22,7 @@ from cluster.external.protocol.outbox import Outbox
 from cluster.external.proxy.links import LinkCounters
 from cluster.external.router.live_clock import LiveClock
 from cluster.external.servers.check_attempts import Attempt, attempt_check, find_decline
+from cluster.external.servers.overtime import OVERTIME
 from cluster.server_file.model import Check
 from cluster.telemetry.events import CheckStatusChanged
 
@@ -84,12 +86,17 @@ class ApplicationChecks:
         await asyncio.sleep(_DRAIN_S)
         self._tally.is_counting = False
         self._warn_of_unused_servers()
+        began_s = {}
         # The checks that wait come first, so that the others also see what the application does while it catches up.
         for check in sorted(self._spec.checks, key=lambda each: not each.within_us):
+            began_s[check.name] = asyncio.get_running_loop().time()
             state, evidence, output = await self._run_until_true(check)
             self._clock.update()
             at_us = self._clock.machine_us
             self._outbox.emit(CheckStatusChanged(at_us, check.name, state, evidence, checked_count=1, output=output))
+        if overtime := OVERTIME.get():
+            [check] = [each for each in self._spec.checks if each.name == overtime.check]
+            await overtime.run(partial(self._run, check), began_s[check.name])
 
     async def _run_until_true(self, check: Check) -> Attempt:
         now_s = asyncio.get_running_loop().time

@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 
 from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
-from cluster.causes.own.failure_story.checks import describe_wait
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
 from cluster.external.sim.run.outcome import Extension, ProgramOutcome
@@ -30,7 +29,7 @@ from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count, pluralize
 from cluster.text.plaintext import mask_controls
-from tui.cli.check_rows import name_rows, output_rows
+from tui.cli.check_rows import advice_rows, name_rows, output_rows
 from tui.cli.debug.sim_coverage import coverage_rows, wrap_items
 from tui.cli.exits import GOOD, UNKNOWN
 from tui.cli.launcher_name import with_launcher_name
@@ -317,10 +316,11 @@ def _failure_rows(failure: FailureGroup, totals: ProgramTotals, is_sweep: bool, 
         witness_label = "  stack" if finding.code == HANG else "  cycle"
         rows = [(VACUOUS if finding.code in (VACUOUS, UNRECOVERED) else "unknown", finding.evidence)]
     else:
-        rows = [("violation", f"{display_check(finding.check)}: {finding.evidence}")]
+        condition = " fails without any fault" if failure.fails_without_faults else ""
+        rows = [("violation", f"{display_check(finding.check)}{condition}: {finding.evidence}")]
     if finding.output:
         rows += output_rows(finding.output)
-        rows += list_rows("  within", describe_wait(finding.output))
+        rows += advice_rows(build_group_story(failure))
     if outcome.hint:
         rows.append(("  hint", outcome.hint))
     rows += _need_rows(failure, totals, "  needs")

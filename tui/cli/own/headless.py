@@ -73,7 +73,7 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
         if not output.as_json and view.traffic.started_us:
             sim_command = format_sim_command(spec) if has_failed else ""
             text = format_own_report(
-                report, sim_command=sim_command, story=None if output.has_details else story, **saved
+                report, sim_command=sim_command, story=story, has_details=output.has_details, **saved
             )
             print("\n" if number else "", text, sep="", flush=True)
         _print_notices(run, verdict)

@@ -31,7 +31,7 @@ from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
-from tui.cli.check_rows import name_rows, output_rows
+from tui.cli.check_rows import advice_rows, name_rows, output_rows
 from tui.cli.lab.summary import fault_rows, format_operations, format_time, other_command_rows
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
@@ -52,10 +52,12 @@ def format_own_report(
     page: str = "",
     sim_command: str = "",
     story: FailureStory | None = None,
+    *,
+    has_details: bool = False,
 ) -> str:
     """Format the report, with the paths of the run's recording and page. `sim_command` simulates its program.
 
-    A `story` takes the place of the details.
+    Without `has_details`, a `story` takes the place of the details.
     """
     view = report.reporter.view
     lab = view.lab
@@ -67,17 +69,17 @@ def format_own_report(
     can_explain = is_violated and recording and not view.servers  # a recording of servers has no messages
     why_command = _format_why_command(recording) if can_explain else ""
     next_steps = {"recording": recording, "page": page, "explain": why_command, "simulate": sim_command}
-    if story:
+    if story and not has_details:
         rows = [("run", f"{', '.join(heading)} (see --details)"), *_brief_rows(report, story)]
     else:
-        rows = _build_rows(report, has_workload=bool(lab.workload))
+        rows = _build_rows(report, story, has_workload=bool(lab.workload))
     if report.verdict.kind is Verdict.VACUOUS and report.result.hint:
         rows.append(("hint", report.result.hint))
     rows.append(("logs", lab.log_dir))
     rows += [(label, text) for label, text in next_steps.items() if text]
     rows = name_rows([*rows, _verdict_row(report)], partial(name_servers, view))
     style = ReportStyle(sys.stdout)
-    top = style.format_story(story) if story else [mask_controls(", ".join(heading))]
+    top = style.format_story(story) if story and not has_details else [mask_controls(", ".join(heading))]
     return TerminalText("\n".join([*top, *style.format_rows(rows)]))
 
 
@@ -105,7 +107,7 @@ def _describe_address(server: ServerInfo) -> str:
     return f"client address {server.client_address}" + (f", proxy {proxy}" if proxy else "")
 
 
-def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
+def _build_rows(report: UserNodeReport, story: FailureStory | None, *, has_workload: bool) -> list[Row]:
     reporter, result = report.reporter, report.result
     view = reporter.view
     counts = view.traffic.counts
@@ -127,7 +129,7 @@ def _build_rows(report: UserNodeReport, *, has_workload: bool) -> list[Row]:
         *_quantile_rows(result.metrics, "latency"),
         # This name is too long for the label column.
         *[("", f"{name} time: {text}") for name, text in _quantile_rows(result.metrics, "propagation")],
-        *_detailed_check_rows(report),
+        *_detailed_check_rows(report, story),
         *unchecked_rows(report),
         *list_rows("state", format_state_witness(view)),
         *list_rows("witness", result.witness),
@@ -242,13 +244,16 @@ def _quantile_rows(metrics: dict[str, float], metric: str) -> list[Row]:
     return [(metric, ", ".join(values) + scope)] if values else []
 
 
-def _detailed_check_rows(report: UserNodeReport) -> Iterator[Row]:
+def _detailed_check_rows(report: UserNodeReport, story: FailureStory | None) -> Iterator[Row]:
     for check in list_checks(report.reporter.view):
         if check.check_name not in report.unchecked:
             yield _check_row(check)
         if check.output:
             yield from output_rows(check.output)
-            yield from (("  within", text) for text in describe_wait(check.output))
+        if story and story.check == check.check_name:
+            yield from advice_rows(story)
+        elif check.output:
+            yield from (("  note", text) for text in describe_wait(check.output))
 
 
 def _check_row(check: CheckStatusChanged) -> Row:

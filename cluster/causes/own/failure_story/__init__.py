@@ -5,7 +5,7 @@ How a line gets onto the screen, with "1.6 s  n0 loses power" as the example:
 1. The run emits `FaultBegan` and `CrashObserved`, and `records` keeps them with the history. `legacy` reads the same
    facts from the text of older recordings.
 2. `proofs` describes the operations or states that violate a check: the *proof*. `processes` does so for exits,
-   and `requests` for an application's check.
+   and `requests` for an application's check. `checks` and `driver_stops` add what else can explain such a check.
 3. `context` replays the events, and makes a line of each fault and restart. `roles` does so for roles and states.
 4. `suspects` rates each fault against the proof. This one destroyed data of n0 after n0 had acknowledged the write.
 5. `builder` selects the best-rated lines, counts the others, and marks the causes that reruns have found. `milestones`

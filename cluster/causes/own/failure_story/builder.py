@@ -10,7 +10,7 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
-from cluster.causes.own.failure_story.checks import describe_stderr, describe_wait
+from cluster.causes.own.failure_story.checks import CheckStory, describe_check
 from cluster.causes.own.failure_story.context import Context
 from cluster.causes.own.failure_story.legacy import read_cause
 from cluster.causes.own.failure_story.milestones import add_milestones
@@ -81,7 +81,13 @@ def build_failure_story(
     roles = _list_roles(context, focus, proof)
     lines = [line for fault in faults for line in _describe_fault(fault, focus, proof)]
     request_lines, request_remark = requests.describe_all(faults)
-    lines += request_lines
+    has_fault = any(fault.verb != EXIT for fault in ranked)
+    addition = CheckStory()
+    if is_application_check:
+        addition = describe_check(records, context.view, diagnosis, has_fault=has_fault)
+    elif context.view.is_application and focus.has_exit and not has_fault:
+        addition = CheckStory(f"Without any fault, {story.headline}")
+    lines += [*request_lines, *addition.lines]
     lines += [*_select_roles(roles, faults, focus, proof), *select_dead_thread(records, proof), *proof]
     lines = add_milestones(
         sorted(_add_causes(lines, causes, records.crashes), key=_order_line), list(records.milestones)
@@ -90,21 +96,12 @@ def build_failure_story(
         "other role change": sum(line.at_us >= lines[0].at_us and line not in lines for line in roles),
         "other witness row": sum(line not in lines for line in story.lines),
     }
-    has_fault = any(fault.verb != EXIT for fault in ranked)
-    output = records.violations[check].output
-    check_remarks = [*describe_wait(output), *describe_stderr(output)] if output else []
-    remarks = [
-        *check_remarks,
-        *story.remark.splitlines(),
-        *dict.fromkeys(line.remark for line in lines),
-        request_remark,
-    ]
+    verbatim = [*addition.advice, *addition.remarks, request_remark]
+    remarks = [*story.remark.splitlines(), *dict.fromkeys(line.remark for line in lines), *verbatim]
     remarks.append("" if has_fault else "No injected fault precedes this.")
     remarks.append(_describe_omissions(focus, [fault for fault in ranked if fault not in faults], omitted))
-    if (diagnosis.runs or diagnosis.untested) and not causes:
-        remarks.append(f"Cause: {summarize_experiments(diagnosis)}.")
-    elif not diagnosis.runs and not diagnosis.runs_max:
-        remarks.append("The causes are not yet established: no rerun has tested these events.")
+    if has_fault or not addition.headline:  # otherwise there is no fault for a rerun to test
+        remarks.append(_describe_reruns(diagnosis))
 
     def display(text: str, *, is_users: bool = False) -> str:
         text = " ".join(text.splitlines())
@@ -119,8 +116,17 @@ def build_failure_story(
         # The final reads wait until one leader remains, so these two are one moment.
         case [*_, StoryLine(kind="role") as role, last] if check == DURABILITY and role.time == last.time:
             shown[-2:] = [replace(last, nodes=last.nodes + role.nodes, text=f"{role.text}, and {last.text}")]
-    remark = "\n".join(display(each, is_users=each in (request_remark, *check_remarks)) for each in remarks if each)
-    return FailureStory(check, display(story.headline, is_users=is_application_check), tuple(shown), remark)
+    remark = "\n".join(display(each, is_users=each in verbatim) for each in remarks if each)
+    headline = display(addition.headline or story.headline, is_users=is_application_check)
+    return FailureStory(check, headline, tuple(shown), remark, advice=addition.advice)
+
+
+def _describe_reruns(diagnosis: Diagnosis) -> str:
+    if (diagnosis.runs or diagnosis.untested) and not diagnosis.causes:
+        return f"Cause: {summarize_experiments(diagnosis)}."
+    if not diagnosis.runs and not diagnosis.runs_max:
+        return "The causes are not yet established: no rerun has tested these events."
+    return ""
 
 
 def _order_line(line: StoryLine) -> tuple[Micros, bool, int, int]:

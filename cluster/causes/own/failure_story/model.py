@@ -51,6 +51,7 @@ class FailureStory(msgspec.Struct, frozen=True):
     Attributes:
         remark: Follows the lines, and says for example how many faults they omit.
         since_us: If not 0, the lines show damage to data of this time, which no earlier crash can have destroyed.
+        advice: The remarks that even a report without the lines must show.
     """
 
     check: str
@@ -58,6 +59,7 @@ class FailureStory(msgspec.Struct, frozen=True):
     lines: tuple[StoryLine, ...]
     remark: str = ""
     since_us: Micros = 0
+    advice: tuple[str, ...] = ()
 
     def document(self) -> dict[str, object]:
         lines = [

@@ -42,6 +42,7 @@ class StoryRecords:
         self.context = deque[events.Event](maxlen=_RECORDS_MAX)
         self.crashes = deque[traffic.CrashObserved](maxlen=_RECORDS_MAX)
         self.milestones = deque[traffic.MilestoneReached](maxlen=_RECORDS_MAX)
+        self.driver_stops: list[traffic.DriverStopped] = []
         self.requests: dict[int, traffic.RequestRecord] = {}
         self.lacks_requests = False  # because of a rate or size limit
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
@@ -69,6 +70,8 @@ class StoryRecords:
                 self.crashes.append(item)
             case traffic.MilestoneReached():
                 self.milestones.append(item)
+            case traffic.DriverStopped():
+                self.driver_stops.append(item)
             case traffic.RequestsLogged():
                 self._add_requests(item)
             case traffic.MessagesLogged():

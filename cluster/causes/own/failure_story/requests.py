@@ -99,7 +99,7 @@ def _find_word(text: str, word: str) -> int:
     return found.start() if found else -1
 
 
-def _is_write(request: RequestRecord) -> bool:
+def is_write(request: RequestRecord) -> bool:
     return not _READ.match(request.shape)
 
 
@@ -150,11 +150,11 @@ class RequestStory:
         self._id, named = find_id(evidence, self._requests)
         self._all_named = named
         # A read after the last write only shows the damage again.
-        last_us = max((max(each.sent_us, each.ended_us) for each in named if _is_write(each)), default=sys.maxsize)
+        last_us = max((max(each.sent_us, each.ended_us) for each in named if is_write(each)), default=sys.maxsize)
         # Writes say more than reads. A Lua script hides what it does, and a refused attempt has done nothing.
         ranked = sorted(
             (each for each in named if each.sent_us <= last_us),
-            key=lambda each: (not _is_write(each), each.shape.startswith("EVAL"), each.is_error),
+            key=lambda each: (not is_write(each), each.shape.startswith("EVAL"), each.is_error),
         )
         self._named = sorted(ranked[:_ID_REQUESTS_MAX], key=lambda each: each.id)
 
@@ -199,7 +199,7 @@ class RequestStory:
         found = (word for text in texts for word in pattern.findall(text) if _find_word(first.text, word) < 0)
         siblings = list(dict.fromkeys(found))[:_SIBLINGS_MAX]
         shapes = {each.shape for each in self._all_named}
-        writes = [each for each in self._requests if each.shape not in shapes and _is_write(each)]
+        writes = [each for each in self._requests if each.shape not in shapes and is_write(each)]
         matches = [{each.shape: each for each in writes if _contains(each, sibling)} for sibling in siblings]
         counts = Counter(shape for match in matches for shape in match)
         for sibling, match in zip(siblings, matches, strict=True):
@@ -213,7 +213,7 @@ class RequestStory:
     def _list_takeover(self, fault: Fault) -> list[RequestRecord]:
         """Return the write with which a polling program succeeded during a fault, and the victim's last one there."""
         began_us, nodes = fault.line.at_us, fault.line.nodes
-        writes = list(filter(_is_write, self._requests))
+        writes = list(filter(is_write, self._requests))
         victims = {_find_subject(each): each for each in writes if each.source in nodes and each.sent_us <= began_us}
         polls: dict[tuple[str, str], tuple[str, int]] = {}  # the latest result, and how often in a row
         for each in writes:
@@ -229,7 +229,7 @@ class RequestStory:
         """Return the first writes after a fault that name the same thing by another ID, such as a delivery tag."""
         aliases = {alias for each in self._named for alias in _LONG_ID.findall(each.text)}
         later = (each for each in self._requests if each.sent_us > fault.line.at_us and each not in self._named)
-        found = [each for each in later if _is_write(each) and not aliases.isdisjoint(_LONG_ID.findall(each.text))]
+        found = [each for each in later if is_write(each) and not aliases.isdisjoint(_LONG_ID.findall(each.text))]
         return found[:_WRITES_MAX] if len(found) <= _SAME_SHAPE_MAX else []
 
     def _find_struck(self, fault: Fault) -> RequestRecord | None:
@@ -247,7 +247,7 @@ class RequestStory:
             yield stalled
         own = [each for each in near if each.source in victims]
         if not own:  # a database's callers show what it has lost
-            writes = [each for each in near if each.target in fault.line.nodes and _is_write(each)]
+            writes = [each for each in near if each.target in fault.line.nodes and is_write(each)]
             yield from [each for each in writes if each.sent_us <= began_us][-_WRITES_MAX:]
             return
         earlier = [each for each in own if (each.id <= struck.id if struck else each.sent_us <= began_us)]
@@ -255,10 +255,10 @@ class RequestStory:
         if fault.verb == "crash":  # the next request belongs to new work
             yield from work
             return
-        finish = [each for each in own[len(earlier) :] if _is_write(each) or _END.fullmatch(each.shape)][:1]
+        finish = [each for each in own[len(earlier) :] if is_write(each) or _END.fullmatch(each.shape)][:1]
         others = (each for each in near if each.source not in victims)
         during = [each for each in others if began_us < each.ended_us and each.sent_us <= ended_us + _ROUND_TRIPS_US]
-        writes = list(filter(_is_write, work + finish))
+        writes = list(filter(is_write, work + finish))
         yield from work[:1] + finish
         for write in writes[:1]:  # the first often takes a lock, which nobody else should get meanwhile
             yield from [each for each in during if (each.shape, each.result) == (write.shape, write.result)][:1]
@@ -296,7 +296,7 @@ class RequestStory:
 
     def _describe_ending(self, request: RequestRecord, shown: Sequence[RequestRecord]) -> str:
         """Say how the transaction of a write has ended, unless a line shows that."""
-        if not (self._is_complete and _is_write(request)) or request.is_error:
+        if not (self._is_complete and is_write(request)) or request.is_error:
             return ""
         marks = [
             each

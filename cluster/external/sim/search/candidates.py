@@ -51,7 +51,7 @@ class CandidateRunner(ExitStack):
     def __init__(self, launcher: Launcher, jobs: int = 1) -> None:
         super().__init__()
         self.known: list[tuple[Candidate, ProgramOutcome | None]] = []
-        self._launcher = launcher
+        self.launcher = launcher
         self._workers_max = jobs - 1
         self._pool: ProcessPoolExecutor | None = None
         self._futures: set[Future[ProgramOutcome | None]] = set()
@@ -61,7 +61,7 @@ class CandidateRunner(ExitStack):
     def run_each(self, candidates: Iterator[Candidate]) -> Generator[ProgramOutcome | None, None, None]:
         """Yield the outcomes in order. Close the generator to cancel the runs that began early."""
         ahead: deque[tuple[Candidate, Future[ProgramOutcome | None] | None]] = deque()
-        with NamedTemporaryFile(dir=self._launcher.work_dir or None) as lease:
+        with NamedTemporaryFile(dir=self.launcher.work_dir or None) as lease:
             while True:
                 if not ahead:
                     # Each rejection makes another one likelier. This width never wastes more runs than were needed.
@@ -78,7 +78,7 @@ class CandidateRunner(ExitStack):
     def run_alone(self, candidate: Candidate) -> ProgramOutcome | None:
         """Run a candidate while the workers are idle, in case the program's runs share a file."""
         wait(self._futures)
-        return _run(self._launcher, candidate) if self._pool else self._take(candidate, None, stores=False)
+        return _run(self.launcher, candidate) if self._pool else self._take(candidate, None, stores=False)
 
     def _recall(self, candidate: Candidate) -> list[ProgramOutcome | None]:
         return [
@@ -94,7 +94,7 @@ class CandidateRunner(ExitStack):
             return known[0]
         # A worker can be killed or run out of resources. This process then repeats its run.
         outcome = future.result() if future and not future.exception() else None
-        outcome = outcome or _run(self._launcher, candidate)
+        outcome = outcome or _run(self.launcher, candidate)
         if stores:
             self.known.append((candidate, outcome))
         return outcome
@@ -107,7 +107,7 @@ class CandidateRunner(ExitStack):
             # A new worker inherits the mask. Ctrl-C during its imports would print a traceback.
             mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
             try:
-                future = self._pool.submit(_run_in_worker, self._launcher, candidate, lease)
+                future = self._pool.submit(_run_in_worker, self.launcher, candidate, lease)
             finally:
                 signal.pthread_sigmask(signal.SIG_SETMASK, mask)
             self._futures = {future, *(each for each in self._futures if not each.done())}

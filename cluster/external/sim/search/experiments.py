@@ -21,6 +21,8 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import UNRECOVERED, Cause, Diagnosis
+from cluster.causes.own.failure_story.driver_stops import Reach, suspect_stops
+from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.check.violation import UNKNOWN, VIOLATED
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
@@ -46,6 +48,7 @@ _OperationKey = tuple[str, str, str, Micros]
 class _Rerun(NamedTuple):
     has_failure: bool
     passes: bool
+    ignores_stop: bool = False  # whether it passes only apart from what a driver's stop signal has caused
 
 
 class _Family:
@@ -114,6 +117,7 @@ class _Experiments:
         self._runs = 0
         self._cost_left = effort * COST_MAX  # a change can make a run much longer, or hang it
         self._early_faults = _list_early_faults(recorded, cited)
+        self._is_stop_cause = self._finds_only_stopped_work(recorded)
 
     def run(self) -> Diagnosis:
         candidates = (
@@ -151,6 +155,9 @@ class _Experiments:
                 batches[:0] = [batch[:middle], batch[middle:]]
             elif rerun.passes and (change.control is None or self._rerun([change.control]).has_failure):
                 cause = self._narrow(change, runs_max).cause
+                if rerun.ignores_stop:
+                    caveat = ", and apart from work that faultline's stop signal interrupts"
+                    cause = replace(cause, text=cause.text + caveat, condition=cause.condition + caveat)
                 result = "the service works" if self._finding.code == UNRECOVERED else "the check passes"
                 family.found.append(replace(cause, text=f"{cause.text}, {result}"))
 
@@ -176,13 +183,23 @@ class _Experiments:
         except EnvironmentFailed:  # a node that fails to start has another bug
             return _Rerun(has_failure=False, passes=False)
         self._cost_left -= outcome.cost
+        ignores_stop = not self._is_stop_cause and self._finds_only_stopped_work(recorded)
+        if ignores_stop:
+            others = tuple(each for each in outcome.findings if each.kind != self._finding.kind)
+            outcome = replace(outcome, findings=others)
         passes = (
             outcome.undecided is None
             and not (self._finding.code == UNRECOVERED and outcome.downtime_us)
             and all(each.check != self._finding.check and self._outcome.find(each.kind) for each in outcome.findings)
             and self._witness <= set(_list_completed(recorded).values())
         )
-        return _Rerun(outcome.find(self._finding.kind) is not None, passes)
+        return _Rerun(outcome.find(self._finding.kind) is not None, passes, ignores_stop)
+
+    def _finds_only_stopped_work(self, recorded: Sequence[Event | HistoryLine]) -> bool:
+        if self._finding.output is None:
+            return False
+        suspicion = suspect_stops(StoryRecords(recorded), self._finding.check)
+        return suspicion is not None and suspicion.reach is Reach.ALL
 
 
 def _list_completed(recorded: Sequence[Event | HistoryLine]) -> dict[int, _OperationKey]:

@@ -30,6 +30,7 @@ from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.run.signature import Signature, list_needs, sign
 from cluster.external.sim.search import edits
 from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
+from cluster.external.sim.search.driver_stops import StopTest
 from cluster.external.sim.search.shrink import limit_turns, shrink
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.targets import kind_of
@@ -95,6 +96,7 @@ def _is_usable(run: ProgramOutcome | None) -> TypeGuard[ProgramOutcome]:
 class _Reduction:
     def __init__(self, runner: CandidateRunner, outcome: ProgramOutcome, kind: tuple[str, str]) -> None:
         self._runner = runner
+        self._stops = StopTest(runner.launcher)
         self._run = outcome
         self._signature = sign(outcome, kind)
         self._turns_max = limit_turns(outcome)
@@ -131,6 +133,8 @@ class _Reduction:
         if not _is_usable(run) or not run.find(kind):
             return False
         if not (signature := sign(run, kind)).covers(self._signature):
+            return False
+        if is_custom and not self._stops.keeps_cause(self._run, kind, run):
             return False
         self._run, self._signature = run, signature
         return True

@@ -208,7 +208,12 @@ def _derive_sweep_verdict(plan: SweepPlan, totals: ProgramTotals) -> RunVerdict:
     verdict = derive_verdict(
         totals.script_results, violated=bool(checks), inconclusive_reason=reason, is_vacuous=is_vacuous
     )
-    return replace(verdict, reason=totals.describe_violations(checks)) if verdict.kind is Verdict.VIOLATION else verdict
+    if verdict.kind is not Verdict.VIOLATION:
+        return verdict
+    reason = totals.describe_violations(checks)
+    if checks and totals.faults.total() and all(group.fails_without_faults for group in totals.violations):
+        reason += ", even without faults"
+    return replace(verdict, reason=reason)
 
 
 def _are_actions_broken(plan: SweepPlan, totals: ProgramTotals) -> bool:
@@ -239,7 +244,7 @@ def _describe_group(group: FailureGroup) -> dict[str, object]:
         "monitor": finding.check,
         "code": finding.code,
         "evidence": finding.evidence,
-        **({"output": finding.output.document()} if finding.output else {}),
+        **_describe_application_check(group),
         "story": story and story.document(),
         "witness": list(finding.witness),
         **({"hint": outcome.hint} if outcome.hint else {}),
@@ -266,6 +271,18 @@ def _describe_group(group: FailureGroup) -> dict[str, object]:
         "repro_outdated": group.is_repro_outdated,
         "causes": causes,
         "experiments": group.diagnosis and _describe_experiments(group.diagnosis),
+    }
+
+
+def _describe_application_check(group: FailureGroup) -> dict[str, object]:
+    if group.finding.output is None:
+        return {}
+    diagnosis = group.diagnosis or Diagnosis(group.finding.check)
+    return {
+        "output": group.finding.output.document(),
+        "fails_without_faults": group.fails_without_faults,
+        "driver_stop_suspected": diagnosis.blames_stop,
+        "continued": diagnosis.late and diagnosis.late.document(),
     }
 
 

@@ -82,13 +82,15 @@ def shrink(
     effort: int = 1,
     runner: CandidateRunner | None = None,
     seeds: Container[int] = (),
+    keeps_cause: Callable[[ProgramOutcome], bool] = lambda _: True,
 ) -> Shrinker:
     """Search for the smallest run with a finding of this kind, with `effort` times the usual budget.
 
     `progress` receives each better run, which may be cut short. One bug often fails several checks, so the search
-    continues from the runs of `seeds` that `runner` already knows, and shares their budget.
+    continues from the runs of `seeds` that `runner` already knows, and shares their budget. `keeps_cause` can reject a
+    run that has the finding for another reason.
     """
-    search = Shrinker(runner or CandidateRunner(launcher), failing, kind, progress, effort, seeds)
+    search = Shrinker(runner or CandidateRunner(launcher), failing, kind, progress, effort, seeds, keeps_cause)
     if kind == (UNKNOWN, LOOP):
         search.try_first([replace(search.setup, loop_stop="at-once")])
     if kind == (UNKNOWN, HANG):  # the last operation is the likeliest trigger
@@ -133,12 +135,14 @@ class Shrinker:
         progress: Callable[[ProgramOutcome], None],
         effort: int,
         seeds: Container[int],
+        keeps_cause: Callable[[ProgramOutcome], bool] = lambda _: True,
     ) -> None:
         self.kind = kind
         self._runner = runner
         self._failing = failing
         self._progress = progress
         self._effort = effort
+        self._keeps_cause = keeps_cause
         finding = failing.find(kind)
         # These checks run all the time, and have only one kind of finding.
         self.is_live = bool(finding and finding.is_of_state) or kind[0] in ("linearizable", NO_CRASHES)
@@ -249,6 +253,7 @@ class Shrinker:
             len(outcome.started) <= len(self._failing.started)
             and len(outcome.injected) <= len(self._failing.injected)
             and (outcome.messages <= self._failing.messages or outcome.setup.options.servers is not None)
+            and self._keeps_cause(outcome)
         )
 
     def _keep(self, outcome: ProgramOutcome) -> None:

@@ -6,6 +6,7 @@ import gc
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -19,11 +20,14 @@ from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import Program, ProgramRepro
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.run.signature import Signature, sign
+from cluster.external.sim.search import lateness
+from cluster.external.sim.search.baseline import find_failing_baseline, is_application_failure
 from cluster.external.sim.search.candidates import CandidateRunner
 from cluster.external.sim.search.determinism import find_divergence
+from cluster.external.sim.search.driver_stops import StopTest
 from cluster.external.sim.search.experiments import diagnose, skip_experiments
 from cluster.external.sim.search.needs import drop_unneeded_kinds
-from cluster.external.sim.search.shrink import scale_budget, shrink
+from cluster.external.sim.search.shrink import Shrinker, scale_budget, shrink
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
 from cluster.external.targets import kind_of
 from cluster.telemetry.check_names import display_check
@@ -60,21 +64,38 @@ class SweepRepros:
         self._advise = advise
         self._effort = effort
         self._jobs = jobs
+        self._stops = StopTest(program.launcher)
 
     def save_early(self, groups: Sequence[FailureGroup]) -> None:
         """Report and save the new groups of one seed."""
         seed = groups[0].first.setup.seed
         names = kind_of(self._plan.options.servers).names
+        runner = CandidateRunner(self._program.launcher)
         for group in groups:
             check = group.kind[0]
-            result = "" if check == UNKNOWN else f" failed: {display_check(check)}"
+            if is_application_failure(group.first, check):
+                self._prefer_baseline(group, runner)
+            condition = " without any fault" if group.fails_without_faults else ""
+            result = "" if check == UNKNOWN else f" failed{condition}: {display_check(check)}"
             self._notify(f"seed {seed}{result}: {substitute_names(names, group.finding.evidence)}")
         self._totals.begin(f"repeating seed {seed}")
         for group in groups:
             if not self._totals.divergence and (recorded := self._record(group.first)):
-                self._save(group, recorded, skip_experiments(group.finding))
+                self._save(group, recorded, group.diagnosis or skip_experiments(group.finding))
                 remark = " (not yet shrunk)" if self._can_shrink(group) else ""
                 self._notify(f"saved {group.repro}{remark}" if group.repro else f"cannot save {group.write_error}")
+
+    def _prefer_baseline(self, group: FailureGroup, runner: CandidateRunner) -> None:
+        """Make the seed without its faults the group's run, if that fails too."""
+        self._totals.begin(f"seed {group.first.setup.seed} failed; testing it without faults")
+        baseline = find_failing_baseline(runner, group.first, group.kind)
+        if baseline and self._stops.keeps_cause(group.first, group.kind, baseline):
+            group.first = group.smallest = baseline
+        if not group.first.injected:
+            group.diagnosis = self._test_stop(group, skip_experiments(group.finding))
+
+    def _test_stop(self, group: FailureGroup, diagnosis: Diagnosis) -> Diagnosis:
+        return replace(diagnosis, blames_stop=self._stops.is_cause(group.smallest, group.kind))
 
     def _can_shrink(self, group: FailureGroup) -> bool:
         is_hang = group.first.find((UNKNOWN, HANG))
@@ -89,7 +110,9 @@ class SweepRepros:
         try:
             with CandidateRunner(self._program.launcher, self._jobs) as runner:
                 while waiting and not totals.interrupted and not totals.divergence:
-                    self._refine(waiting.pop(0), runner)
+                    group = waiting.pop(0)
+                    self._refine(group, runner)
+                    self._test_lateness(group)
         except KeyboardInterrupt:
             totals.interrupted = True
         for group in waiting:
@@ -148,7 +171,7 @@ class SweepRepros:
 
         if group.finding.code != VACUOUS:  # any run becomes vacuous when its operations are removed
             totals.begin(f"shrinking seed {seed}")
-            search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, self._list_seeds(group))
+            search = self._shrink(group, runner, keep)
             group.smallest = search.best
             if group.is_classified:
                 group.smallest = drop_unneeded_kinds(runner, search.best, group.kind)
@@ -161,7 +184,36 @@ class SweepRepros:
             totals.begin(f"explaining seed {seed}")
             effort = self._effort * scale_budget(group.smallest)
             diagnosis = diagnose(launcher, group.smallest, recorded, group.finding, count_rerun, effort)
-            self._save(group, recorded, diagnosis)
+            self._save(group, recorded, self._test_stop(group, diagnosis))
+
+    def _shrink(self, group: FailureGroup, runner: CandidateRunner, keep: Callable[[ProgramOutcome], None]) -> Shrinker:
+        launcher = self._program.launcher
+        seeds = self._list_seeds(group)
+        keeps_cause = partial(self._stops.keeps_cause, group.first, group.kind)
+        # Testing a run's cause takes reruns, so each step is tested only after a search has gone astray.
+        search = shrink(launcher, group.smallest, group.kind, keep, self._effort, runner, seeds)
+        if keeps_cause(search.best):
+            return search
+        return shrink(launcher, group.first, group.kind, keep, self._effort, runner, seeds, keeps_cause)
+
+    def _test_lateness(self, group: FailureGroup) -> None:
+        """Add to the diagnosis whether a check with `within` would have passed later."""
+        output = group.finding.output
+        if not (output and output.within_us and group.diagnosis and group.is_repro_current):
+            return
+        self._totals.begin(f"continuing seed {group.smallest.setup.seed}")
+        launcher = self._program.launcher
+        is_quick = not self._effort or not group.smallest.injected
+        turns_max = lateness.QUICK_TURNS_MAX if is_quick else self._effort * lateness.TURNS_MAX
+        progress = self._totals.follow_turn
+        late = lateness.continue_run(launcher, group.smallest, group.kind[0], turns_max, progress)
+        diagnosis = replace(group.diagnosis, late=late)
+        if late and late.passes:
+            diagnosis = replace(diagnosis, blames_stop=False)
+            if group.smallest.trace_hash != group.first.trace_hash:  # shrinking can turn a lost job into a late one
+                unshrunk = lateness.continue_run(launcher, group.first, group.kind[0], turns_max, progress)
+                diagnosis = replace(diagnosis, unshrunk_late=unshrunk)
+        self._save(group, group.recorded, diagnosis)
 
     def _list_seeds(self, group: FailureGroup) -> set[int]:
         """Return the group's seeds, except those whose shrunk runs could show a bug with other needs instead."""

@@ -16,6 +16,7 @@ from cluster.external.sim.run.outcome import Extension, Finding, ProgramOutcome,
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.run.signature import Signature, sign
 from cluster.external.sim.runtimes.turns import Turn
+from cluster.external.sim.search.baseline import is_application_failure
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.search.needs import Classified
 from cluster.external.sim.setup import ProgramSetup, parse_lines
@@ -78,6 +79,12 @@ class FailureGroup(msgspec.Struct):
     @property
     def is_repro_outdated(self) -> bool:
         return bool(self.repro) and not self.is_repro_current
+
+    @property
+    def fails_without_faults(self) -> bool:
+        """Whether an application fails by itself: without a fault, and not because its drivers were stopped."""
+        blames_stop = self.diagnosis is not None and self.diagnosis.blames_stop
+        return is_application_failure(self.smallest, self.kind[0]) and not self.smallest.injected and not blames_stop
 
     @property
     def causes(self) -> tuple[Cause, ...]:
