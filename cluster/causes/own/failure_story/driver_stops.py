@@ -17,6 +17,8 @@ from collections.abc import Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.requests import find_id, is_write
@@ -138,4 +140,7 @@ def _find_last_work(stop: DriverStopped, requests: Sequence[RequestRecord], heal
             break
         last_round[request.shape] = request
     began_us = min(each.sent_us for each in (*last_round.values(), *unanswered))
+    # In real time, the proxy can see a driver's last request just after the signal. The story must show it first.
+    if stop.at_us < recent[-1].sent_us <= stop.at_us + _DELIVERY_US:
+        stop = replace(stop, at_us=recent[-1].sent_us)
     return _LastWork(stop, began_us, list(last_round.values()), unanswered)
