@@ -54,7 +54,7 @@ ALLOWED = {
         'cluster/external/lab/lab.py: as root\\b|"root" execution',
         "cluster/text/stderr_errors.py",
         "cluster/text/dead_threads.py",
-        "cluster/external/servers/checks.py: Traceback (most recent call last):",
+        "cluster/external/servers/check_attempts.py: Traceback (most recent call last):",
         "cluster/external/servers/disks.py: no space left on device|ENOSPC",
         "cluster/external/servers/redis_client.py",
         "scenarios/drill/servers/shells.py",
