@@ -23,6 +23,7 @@ _READY_TIMEOUTS: Final = 3  # a restart, an election and a replay of the log can
 _FAILURES_MIN: Final = 2  # one can be the stale connection that any pool finds after a fault
 _RETRY_US: Final[Micros] = 6 * SECOND  # a caller that retries at all usually does so within 5 s at first
 _TIMEOUT_US: Final[Micros] = 32 * SECOND  # a caller that has a timeout at all usually has one of up to 30 s
+_WORKER_RECURRING_MIN: Final = 10  # a library repeats its first requests after each of a run's restarts
 _MISSED_INTERVALS: Final = 3  # after which a kind is no longer just rare
 # A correct application may need an operator after these. After a wrong clock, a lease can stay valid for any time.
 _LASTING_FAULTS: Final = {
@@ -143,7 +144,8 @@ class Recovery:
 
     def _is_overdue(self, stalled: StalledKind) -> bool:
         kind = stalled.kind
-        if not kind.is_work or kind.succeeded < RECURRING_MIN:
+        recurring_min = RECURRING_MIN if kind.is_from_driver else _WORKER_RECURRING_MIN
+        if not kind.is_work or kind.succeeded < recurring_min:
             return False
         if kind.caller in self._finished and kind.before == kind.succeeded + kind.failed:
             return False  # `ExitPolicy` notes a driver that has finished before the first fault
