@@ -174,7 +174,7 @@ MODULES: Final[dict[str, str]] = {
     "cluster.session.server_spec": "cluster.external.server_spec",
     "cluster.supervisor.initial_voters": "cluster.supervisor.data_dir",
     "cluster.supervisor.own": "cluster.external.lab",
-    "cluster.supervisor.own.successes": "cluster.external.checking.checkers",
+    "cluster.supervisor.own.successes": "cluster.external.checking.successes",
     "cluster.supervisor.pending_events": "cluster.supervisor.attach",
     "cluster.supervisor.process": "cluster.supervisor_main.process",
     "cluster.supervisor.servers": "cluster.external.lab",

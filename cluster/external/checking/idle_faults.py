@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from cluster.commands import display_command, model
 from cluster.commands.targets import CLIENT
+from cluster.external.checking.vacuity import VacuityCode, VacuousRun
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import CHANCE_FIELDS
 from cluster.telemetry.traffic import LINKS_MAX, LinkTraffic, TrafficCounted
@@ -121,10 +122,16 @@ class IdleFaults:
             if _fills_disk(fault)
         ]
 
-    def explain_vacuity(self) -> str:
-        """Describe an idle fault on clients or a miss, or return "". Such a run did not test the application."""
-        on_clients = (self._describe(fault) for fault in self._idle.values() if CLIENT in fault.targets)
-        return [*on_clients, *self.describe_misses(), self.failed_action][0]
+    def find_vacuity(self) -> VacuousRun | None:
+        """Find an idle fault on clients, a miss or a failed action. Such a run did not test the application."""
+        for fault in self._idle.values():
+            if CLIENT in fault.targets:
+                return VacuousRun(VacuityCode.IDLE_FAULTS, self._describe(fault))
+        if misses := self.describe_misses():
+            return VacuousRun(VacuityCode.MISSED_REQUEST, misses[0])
+        if self.failed_action:
+            return VacuousRun(VacuityCode.IDLE_FAULTS, self.failed_action)
+        return None
 
     def _describe(self, fault: ActiveFault) -> str:
         subject = f"fault #{fault.id} ({display_command(fault.text)})"

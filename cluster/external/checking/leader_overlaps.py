@@ -10,12 +10,14 @@ therefore proves nothing. An overlap is *confirmed* once it has lasted for `OVER
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.servers import LEADER
 from cluster.telemetry.traffic import TrafficCounted
+from cluster.text.phrases import join_words
 
 OVERLAP_MIN_US: Final[Micros] = 2 * SECOND
 OVERLAPS_MAX: Final = 5  # the number of overlaps that are listed in the run's result
@@ -35,6 +37,11 @@ class Overlap:
     @property
     def is_confirmed(self) -> bool:
         return self.report_count >= _REPORTS_MIN and self.last_seen_us - self.began_us >= OVERLAP_MIN_US
+
+    def describe(self, names: Mapping[NodeId, str]) -> str:
+        count = "two" if len(self.nodes) == 2 else len(self.nodes)
+        term = f" in term {self.term}" if self.term else ""
+        return f"{count} leaders{term}: {join_words([names[node] for node in self.nodes])}"
 
 
 class LeaderOverlaps:

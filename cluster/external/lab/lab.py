@@ -310,10 +310,10 @@ class UserNodeLab(Lab):
             is_running=self.fleet.has_process,
             stays_down=lambda node: not self.fleet.should_run(node) and node not in self._restarting,
             stop_drivers=self._stop_drivers,
-            read_work=lambda: self.checkers.work,
+            read_work=lambda: self.checkers.application.work,
             report=self.checkers.report_problem,
         )
-        for wait in self.checkers.ending.list_steps(runtime):
+        for wait in self.checkers.application.ending.list_steps(runtime):
             await self._perform(wait)
 
     async def _perform(self, wait: Wait) -> None:
@@ -477,7 +477,7 @@ class UserNodeLab(Lab):
             text = f"{program.name} {status}{cause}; restarting it {log}"
             self.checkers.report_problem(control.Problem(program.node, control.ProblemKind.WARNING, text))
             self.tasks.create_task(self._restart_adapter(program.node))
-        elif not self.checkers.exits.is_outside_fault(exit):
+        elif not self.checkers.application.exits.is_outside_fault(exit):
             text = f"{program.name} {status}{cause} {log}"
             disk_error = self._disk_exits.errors.get(program.node)
             if disk_error is not None and disk_error.is_injected:
@@ -499,7 +499,7 @@ class UserNodeLab(Lab):
 
     def _apply_exit_policy(self, exit: e.UnexpectedExit, command: list[str], text: str) -> None:
         lines = self._read_last_stderr(exit)
-        action, hint = self.checkers.exits.decide(exit, has_stack_trace=ends_with_stack_trace(lines))
+        action, hint = self.checkers.application.exits.decide(exit, has_stack_trace=ends_with_stack_trace(lines))
         if action == "fail":
             exit = replace(exit, log_tail=select_last_words(lines, command, exit.exit_code))
             detail = ViolationDetail(exit=exit, hint=hint)
@@ -541,7 +541,7 @@ class UserNodeLab(Lab):
             case control.FaultTriggered():
                 self.aimed_faults.strike(report)
             case control.WorkCounted(work=work):
-                self.checkers.work = work
+                self.checkers.application.record_work(work)
             case control.FaultMissed():
                 self.aimed_faults.record_miss(report)
             case control.DiskErrorBeforeExit():

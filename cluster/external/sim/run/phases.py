@@ -111,9 +111,14 @@ class Run(ABC):
             invariant.is_in_sweep = launcher.is_in_sweep
         self._events = EventHub()
         self._checkers = UserNodeCheckers(
-            setup.options, self._events.emit, self._record_line, LabClock(), lambda: clock.lab_us, launcher.servers
+            setup.options,
+            self._events.emit,
+            self._record_line,
+            LabClock(),
+            lambda: clock.lab_us,
+            launcher.servers,
+            allows_idle_partitions=setup.is_explored or (launcher.kind.is_application and not setup.script),
         )
-        self._checkers.allows_idle_partitions = setup.is_explored or (launcher.kind.is_application and not setup.script)
         self._events.listen(self._checkers.handle_event)
         self._events.listen(self._record_violation)
         file = launcher.servers
@@ -127,6 +132,7 @@ class Run(ABC):
         self._violated_us: dict[str, Micros] = {}
         self._exited_us: dict[NodeId, Micros] = {}
         self._hint = ""
+        self._election_failure = ""  # why the state lines of servers alone prove nothing
         self._stalls: list[Stall] = []
         self._imports: set[str] = set()
         self._notes: dict[str, str] = {}
@@ -164,7 +170,7 @@ class Run(ABC):
             self._run_workload()
             self._heal()
             self._run_final_reads()
-            result = self._checkers.finish_blocking()
+            result = self._checkers.finish_blocking(self._election_failure)
             self._enter_phase(traffic.PHASE_FINISHED)
             undecided = self._find_undecided(result)
         except (RunStopped, NodeHung) as error:
@@ -362,7 +368,7 @@ class Run(ABC):
                     if isinstance(event, NodeReady):
                         self._nodes.mark_ready(event.node)
                 case control.WorkCounted(work=work):
-                    self._checkers.work = work
+                    self._checkers.application.record_work(work)
                 case control.Problem():
                     self._handle_problem(report)
                 case control.Response() if report.request_id == _FINISH_REQUEST:

@@ -18,6 +18,7 @@ from cluster.external.application.aims import Aims
 from cluster.external.application.ending import Runtime
 from cluster.external.application.recovery import WAIT_MAX_US
 from cluster.external.checking.checkers import RECOVERY
+from cluster.external.checking.vacuity import VacuityCode
 from cluster.external.programs.target import action_process_name
 from cluster.external.protocol import control
 from cluster.external.servers.actions import ActionLab
@@ -96,7 +97,9 @@ class ServerRun(Run):
             engine.programs.log_setup_step = self._launcher.log_setup_step
             engine.network.wires.log = None if self._listener is None else PacketLog(setup.nodes)
             with closing(engine):
-                self._nodes = ServerFleet(setup, engine, self._events.emit, self._report_crash, self._checkers.exits)
+                self._nodes = ServerFleet(
+                    setup, engine, self._events.emit, self._report_crash, self._checkers.application.exits
+                )
                 aims = Aims(engine.tally, is_old_repro=not setup.follows_requests)
                 self._commands = CommandRunner(
                     setup, engine, self._nodes, self._checkers, self._events, self.clock, ServerStriker, aims
@@ -166,13 +169,14 @@ class ServerRun(Run):
             return self._add_recovery_witness(outcome)
         if self._recovery.hint:
             return replace(outcome, notes={**notes, "recovery": f"recovery was not checked: {self._recovery.hint}"})
-        if outcome.verdict is not Verdict.VACUOUS or outcome.reason in self._checkers.idle_faults.describe_misses():
+        vacuity = self._checkers.vacuity
+        if vacuity is None or outcome.verdict is not Verdict.VACUOUS or vacuity.code is VacuityCode.MISSED_REQUEST:
             return outcome
-        if (result := self._events.view.traffic.result) and result.hint:
-            return replace(outcome, hint=result.hint)
+        if vacuity.hint:
+            return replace(outcome, hint=vacuity.hint)
         has_waited = Extension.NO_SERVICE in outcome.extensions
         lacks_election = has_waited and self._roles.is_raft and bool(self._roles.describe_idleness())
-        if lacks_election or outcome.reason == self._checkers.election_failure:
+        if lacks_election or vacuity.code is VacuityCode.NO_ELECTION:
             hint = explain_no_election(outcome, engine, self._roles)
             return replace(outcome, hint=hint, lacks_election=lacks_election)
         failures = self._checkers.successes.last_failures
@@ -236,7 +240,9 @@ class ServerRun(Run):
             read_work=lambda: self._engine.tally.summarize(self.clock.lab_us),
             report=self._handle_problem,
         )
-        for wait in self._checkers.ending.list_steps(runtime, is_old_repro=not self._setup.follows_requests):
+        for wait in self._checkers.application.ending.list_steps(
+            runtime, is_old_repro=not self._setup.follows_requests
+        ):
             self._run_until(wait.until, self.clock.lab_us + wait.timeout_us)
 
     def _run_final_reads(self) -> None:
@@ -255,7 +261,7 @@ class ServerRun(Run):
                 raise UsageError(f"{line.text}: no state line has a role, so {NO_ROLE_PROBE}")
         if not self._invariants:  # the user's own checks may need no leader
             has_waited = 0 < setup.service_timeout_us <= self._ended_us
-            self._checkers.election_failure = self._roles.explain_vacuity(self._ended_us if has_waited else 0)
+            self._election_failure = self._roles.explain_vacuity(self._ended_us if has_waited else 0)
         gap_us = self.clock.lab_us - self._led_us
         if self._led_us and gap_us > _LEADERLESS_MAX_US and not self._progress.list_notes():
             self._notes["leaderless"] = f"no running server was the leader in the last {gap_us // SECOND} s of the run"

@@ -10,8 +10,9 @@ from cluster.clock.lab_clock import LabClock
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.core.types import SECOND
+from cluster.external.application.evidence import SUCCESSES_MIN
 from cluster.external.application.faults import NEMESIS
-from cluster.external.checking.checkers import SUCCESSES_MIN, UserNodeCheckers
+from cluster.external.checking.checkers import UserNodeCheckers
 from cluster.external.programs.crash_logs import find_error, read_last_lines
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.faults.fault_table import ActiveFault

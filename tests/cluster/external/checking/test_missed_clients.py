@@ -81,7 +81,7 @@ def test_refuse_of_an_unused_port_is_unconfirmed(text, used, count):
 def test_idle_refuse_is_vacuous():
     idle = IdleFaults(has_servers=True)
     idle.record_active(inject("refuse db1"))
-    assert CLIENT_ADVICE in idle.explain_vacuity()
+    assert CLIENT_ADVICE in idle.find_vacuity().reason
 
 
 def test_blocked_response_counts_as_use_of_the_proxy():
