@@ -51,7 +51,7 @@ ALLOWED = {
         "cluster/processes/limits.py",
         "cluster/server_file/passwords.py",
         "cluster/external/programs/crash_logs.py",
-        'cluster/external/lab/lab.py: as root\\b|"root" execution',
+        'cluster/external/lab/exits.py: as root\\b|"root" execution',
         "cluster/text/stderr_errors.py",
         "cluster/text/dead_threads.py",
         "cluster/external/servers/check_attempts.py: Traceback (most recent call last):",
