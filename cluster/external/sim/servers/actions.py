@@ -24,8 +24,11 @@ from cluster.server_file.model import Server
 
 
 class SimulatedActions(ActionRunner):
-    def __init__(self, lab: ActionLab, fleet: ServerFleet, engine: ServerEngine, reach: ReachCounter) -> None:
+    def __init__(
+        self, lab: ActionLab, fleet: ServerFleet, engine: ServerEngine, reach: ReachCounter, *, expects_failures: bool
+    ) -> None:
         super().__init__(lab)
+        self.expects_failures = expects_failures
         self._fleet = fleet
         self._reach = reach
         self._programs = engine.programs

@@ -26,6 +26,7 @@ from cluster.external.protocol.outbox import Outbox
 from cluster.external.servers.cluster import ServerCluster
 from cluster.external.servers.commands import COMMAND_RUNNER
 from cluster.external.sim.run.diagnostics import save_log
+from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.parts import find_earlier
 from cluster.external.sim.runtimes.native.settings import inherit_variables
 from cluster.external.sim.runtimes.turns import NodeExited, Turn
@@ -34,7 +35,7 @@ from cluster.external.sim.servers.network import Network
 from cluster.external.sim.servers.programs import Program, Programs
 from cluster.external.sim.servers.sandbox import Sandbox, without_time_zone
 from cluster.external.sim.servers.streams import CALLER, Dialer
-from cluster.external.sim.servers.wires import OBSERVER, Wires
+from cluster.external.sim.servers.wires import OBSERVER, PacketLog, Wires
 from cluster.external.sim.setup import ProgramSetup
 from cluster.server_file.model import Server
 from cluster.server_file.passwords import mask_passwords
@@ -74,17 +75,26 @@ class ServerEngine:
         setup: ProgramSetup,
         sandbox: Sandbox,
         loop: VirtualLoop,
-        cwd: str,
+        launcher: Launcher,
         create_rng: Callable[[str], Rng],
         create_generator: Callable[..., Generator],
         on_turn: Callable[[str, Turn], None],
         invariants: Sequence[CustomInvariant],
+        packet_log: PacketLog | None,
     ) -> None:
         self.sandbox = sandbox
         self.loop = loop
         self.outbox = Outbox(loop.clock)
-        self.network = Network(Wires(loop, setup.seed, setup.options), sandbox.ports)
-        self.programs = Programs(setup, sandbox, self.network, cwd, on_turn)
+        self.network = Network(Wires(loop, setup.seed, setup.options, packet_log), sandbox.ports)
+        self.programs = Programs(
+            setup,
+            sandbox,
+            self.network,
+            launcher.runtime.cwd,
+            on_turn,
+            debugger=launcher.debugger,
+            log_setup_step=launcher.log_setup_step,
+        )
         self.effective_faults = self.network.wires.links.effective_faults
         loop.create_connection = Dialer(self.network, sandbox.free_ports.pop()).connect
         self._observer = contextvars.copy_context()

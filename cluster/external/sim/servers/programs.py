@@ -87,7 +87,15 @@ class Programs:
     """The running programs of one run. `on_turn` receives the output of every turn. Call `close` at the end."""
 
     def __init__(
-        self, setup: ProgramSetup, sandbox: Sandbox, network: Network, cwd: str, on_turn: Callable[[str, Turn], None]
+        self,
+        setup: ProgramSetup,
+        sandbox: Sandbox,
+        network: Network,
+        cwd: str,
+        on_turn: Callable[[str, Turn], None],
+        *,
+        debugger: NodeDebugger | None = None,
+        log_setup_step: Callable[[StderrLine], None] | None = None,
     ) -> None:
         self._setup = setup
         self._sandbox = sandbox
@@ -111,8 +119,8 @@ class Programs:
         self._last_start_us: Micros = -1
         self.start_count = 0
         self.expects_hang = False  # in the next turn
-        self.debugger: NodeDebugger | None = None
-        self.log_setup_step: Callable[[StderrLine], None] | None = None
+        self._debugger = debugger
+        self._log_setup_step = log_setup_step
 
     def start(
         self,
@@ -135,7 +143,7 @@ class Programs:
         command = _resolve_command(command, environment)
         clock = clock or MachineClock()
         ports = self._sandbox.free_ports.pop(0)
-        if self.debugger is not None and server:
+        if self._debugger is not None and server:
             settings = {**settings, "holds_first_write": 1}
         own_settings = {"first_port": ports.start, "port_count": len(ports), "uptime": self.find_uptime_ns(machine)}
         overrides = {**self._settings, **own_settings, **settings}
@@ -149,7 +157,7 @@ class Programs:
             data_dir=str(self._sandbox.root / name) if server else "",
             machine=disk,
             busy_limit_s=_BUSY_LIMIT_S,
-            debugger=self.debugger,
+            debugger=self._debugger,
             label=server.name if server else name,
         )
         host = Host(self._network, machine)
@@ -275,14 +283,14 @@ class Programs:
             turn.lines = [line for line in turn.lines if not line.startswith(b"stdout ")]
         if turn.stderr or turn.has_reports:
             program.on_turn(turn)
-        if self.debugger is not None:
-            self.debugger.record_log(program.name, turn.stderr)
+        if self._debugger is not None:
+            self._debugger.record_log(program.name, turn.stderr)
         if turn.stderr:
             program.log_tail += (mask_passwords(line, self._passwords) for line in turn.stderr[-_LOG_TAIL_LINES:])
-            if self.log_setup_step and (server := self._sandbox.programs.get(program.name)) and server.is_setup:
+            if self._log_setup_step and (server := self._sandbox.programs.get(program.name)) and server.is_setup:
                 for line in turn.stderr:
                     text = mask_passwords(line, self._passwords)
-                    self.log_setup_step(StderrLine(self._clock.lab_us, server.node, text))
+                    self._log_setup_step(StderrLine(self._clock.lab_us, server.node, text))
         self._on_turn(program.name, turn)
 
     def close(self) -> None:

@@ -45,9 +45,14 @@ class ServerStriker(StrikeQueue):
     """Call `record_write` after each acknowledged write, and `record_leader` for each new leader."""
 
     def __init__(
-        self, setup: ProgramSetup, inject: Callable[[ScriptLine], int], end_early: Callable[[int], None]
+        self,
+        setup: ProgramSetup,
+        inject: Callable[[ScriptLine], int],
+        end_early: Callable[[int], None],
+        find_leader: Callable[[], NodeId | None] = lambda: None,
     ) -> None:
         super().__init__(setup, inject, end_early)
+        self.find_leader = find_leader
         assert setup.options.servers is not None
         self._voters = [server.node for server in setup.options.servers.servers if server.role]
         self._nemesis = Nemesis(("partition",), setup.nodes, self._rng, self._voters)

@@ -75,11 +75,11 @@ class Wires:
         log: Set only if the run has a listener.
     """
 
-    def __init__(self, loop: VirtualLoop, seed: int, options: UserNodeOptions) -> None:
+    def __init__(self, loop: VirtualLoop, seed: int, options: UserNodeOptions, log: PacketLog | None = None) -> None:
         self.loop = loop
         self.links = LinkTable(seed)
         self.powered_off: set[str] = set()
-        self.log: PacketLog | None = None
+        self.log = log
         self._options = options
         self._rng = KeyedRng(seed, "network")
         self._step_us: Micros = 0

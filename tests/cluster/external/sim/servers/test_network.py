@@ -41,8 +41,8 @@ class Pair:
         servers = tuple(Server(node=node, name=node, group="", command=()) for node in ("n1", "n2"))
         file = ServerFile(path="", servers=servers)
         options = replace(OPTIONS, servers=file, latency_us=5 * MS, latency_distribution="exponential")
-        self.network = Network(Wires(self.loop, seed, options), {80: "n2.peer"})
-        self.log = self.network.wires.log = PacketLog(file.nodes)
+        self.log = PacketLog(file.nodes)
+        self.network = Network(Wires(self.loop, seed, options, self.log), {80: "n2.peer"})
         self.network.bind(Binding("n2", SERVER, Socket(), self._accept))
 
     def _accept(self, links, _local, _remote):
