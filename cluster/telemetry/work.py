@@ -36,6 +36,7 @@ class RequestKind(msgspec.Struct, kw_only=True):
         failed: The requests with any error, or without a response.
         unread: Those of them that succeeded in the server, although the response never reached the caller.
         before, after: The successes before the first fault, and of the requests that were sent after the last one.
+        relapses: The failures long after the last fault, and after such a request had succeeded again.
         struck: How many aimed faults have struck such a request.
         statuses: How often each HTTP status below 400 was returned.
         errors: How often each error occurred, by the text of its first occurrence.
@@ -51,6 +52,7 @@ class RequestKind(msgspec.Struct, kw_only=True):
     unread: int = 0
     before: int = 0
     after: int = 0
+    relapses: int = 0
     struck: int = 0
     statuses: dict[str, int] = {}
     errors: dict[str, int] = {}
@@ -93,6 +95,7 @@ class StalledKind(msgspec.Struct, frozen=True, kw_only=True):
         error, failed_us: The latest error, and the time of the latest failure, even during a fault. Otherwise "" and 0.
         waiting_since_us: When the oldest request that should have a response by now was sent, or 0.
         is_polling: Whether a blocking read is still waiting, or has merely timed out.
+        poll_timeouts: Its timeouts, if it only looks like a long poll.
     """
 
     kind: RequestKind
@@ -105,6 +108,7 @@ class StalledKind(msgspec.Struct, frozen=True, kw_only=True):
     failed_us: Micros = 0
     waiting_since_us: Micros = 0
     is_polling: bool = False
+    poll_timeouts: int = 0
 
 
 class Work(msgspec.Struct, frozen=True, kw_only=True):
@@ -162,6 +166,7 @@ def _add(first: RequestKind, second: RequestKind) -> RequestKind:
         unread=first.unread + second.unread,
         before=first.before + second.before,
         after=first.after + second.after,
+        relapses=first.relapses + second.relapses,
         struck=first.struck + second.struck,
         statuses=dict(Counter(first.statuses) + Counter(second.statuses)),
         errors=dict(errors.most_common(ERRORS_MAX)),

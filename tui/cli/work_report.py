@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len, set_cell_size
 
+from cluster.net.decoding.model import LOGIN
 from cluster.telemetry.work import NO_RESPONSE, RequestKind, Work, select_telling
 from cluster.text.phrases import format_count
 from tui.cli.script_report import LABEL_WIDTH, Row, list_rows
@@ -27,11 +28,20 @@ def work_rows(work: Work) -> list[Row]:
 
 
 def _select_kinds(work: Work) -> list[RequestKind]:
-    """The drivers' requests come first. A `COMMIT` shows no work, but is listed if a fault has struck it."""
+    """A routine request is listed only if it was struck, as `COMMIT` often is, or if it is a refused login."""
     kinds = select_telling(work.kinds)
-    kinds += [kind for kind in work.kinds if kind.struck and kind not in kinds]
-    ended = [kind for kind in kinds if kind.succeeded or kind.failed]
-    return sorted(ended, key=lambda kind: (not kind.is_from_driver, not kind.struck, -kind.succeeded - kind.failed))
+    kinds += [kind for kind in work.kinds if (kind.struck or _is_locked_out(kind, work)) and kind not in kinds]
+    return sorted((kind for kind in kinds if kind.succeeded or kind.failed), key=_rank)
+
+
+def _is_locked_out(kind: RequestKind, work: Work) -> bool:
+    """A restarting server refuses logins too, but then its caller has other requests."""
+    others = (each for each in work.kinds if (each.caller, each.target) == (kind.caller, kind.target))
+    return kind.shape == LOGIN and not any(each.is_work for each in others)
+
+
+def _rank(kind: RequestKind) -> tuple[bool, bool, bool, int]:
+    return not kind.is_work, not kind.is_from_driver, not kind.struck, -kind.succeeded - kind.failed
 
 
 def _format_table(kinds: Sequence[RequestKind], *, has_faults: bool) -> list[str]:
@@ -73,7 +83,7 @@ def _find_usual_result(kind: RequestKind) -> str:
     if not kind.succeeded:
         error = kind.commonest_error
         return error if error == NO_RESPONSE else error.partition(" ")[0].rstrip(":")  # such as 500 or ERROR
-    return max(kind.statuses, key=kind.statuses.__getitem__, default="")
+    return ", ".join(sorted(kind.statuses, key=kind.statuses.__getitem__, reverse=True))
 
 
 def _shorten(text: str, width: int) -> str:

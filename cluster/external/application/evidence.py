@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from cluster.external.application.faults import FaultHistory
+from cluster.external.application.kinds import RECURRING_MIN
 from cluster.external.application.patterns import Pattern
-from cluster.external.application.work import RECURRING_MIN
 from cluster.telemetry.work import RequestKind, StruckRequest, Work, select_telling
 from cluster.text.phrases import format_count
 
@@ -62,6 +62,8 @@ class Evidence(NamedTuple):
             subject += " from the drivers"
         reason = f"{subject} succeeded, and at least {SUCCESSES_MIN} must"
         if _have_mostly_failed(telling):
+            if _count_successes(kinds) > successes:
+                reason += " (health checks and other routine requests do not count)"
             worst = max(telling, key=lambda kind: kind.failed)
             return Vacuity(f"{reason}; {_describe_errors(worst)}", "correct that error first")
         if self.sees_only_proxies:

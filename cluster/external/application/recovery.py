@@ -6,11 +6,12 @@ means a 5xx status, no response or no connection. A refusal, such as 409, shows 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from cluster.core.types import SECOND, Micros
 from cluster.external.application.faults import FaultHistory
-from cluster.external.application.work import RECURRING_MIN
+from cluster.external.application.kinds import RECURRING_MIN
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.telemetry.violations import ViolationDetail
 from cluster.telemetry.work import StalledKind, Work
@@ -62,6 +63,8 @@ class Recovery:
         self._allowed_us = allow_recovery_us(ready_timeout_us, faults.longest_us)
         self._excuse = self._find_excuse(stopped)
         self._stalled = sorted(work.stalled, key=_rank)
+        # As when one of two replicas is broken. A correct server can also shed load, so this only gets a note.
+        self._relapsing = [kind for kind in work.kinds if kind.is_from_driver and kind.relapses >= RECURRING_MIN]
 
     def _since_healed_us(self, at_us: Micros) -> Micros:
         return max(0, self._faults.to_lab_us(at_us) - self._faults.healed_us)
@@ -94,8 +97,8 @@ class Recovery:
     def _is_dead(self, stalled: StalledKind) -> bool:
         if stalled.refusals or stalled.is_polling or stalled.failures < _FAILURES_MIN:
             return False
-        # The last failure of a caller with backoff can come as early as halfway through the wait.
-        return 2 * self._since_healed_us(stalled.failed_us) >= self._allowed_us
+        last_failure_us = self._since_healed_us(stalled.failed_us)
+        return last_failure_us >= self._allowed_us or self._is_undecided(stalled)
 
     def find_problem(self) -> Problem | None:
         """Return the violation of the `recovery` check, if any. Call it once `should_wait` is false."""
@@ -109,37 +112,52 @@ class Recovery:
         return Problem(dead.nodes[1], ProblemKind.DEAD, text, detail=ViolationDetail(stalled=dead))
 
     def list_notes(self) -> list[str]:
-        """Describe the first stalled kind that has had errors, the first that hangs, and the first that is not sent."""
-        failing = []
-        hanging = []
-        silent = []
+        """Describe the first kind of request with each symptom that is too weak for a violation."""
+        symptoms: dict[Callable[[str, StalledKind], str], list[StalledKind]] = {}
         for stalled in self._stalled:
-            if stalled.is_polling:
-                continue
-            if _has_only_errors(stalled):
-                failing.append(stalled)
-            elif stalled.waiting_since_us:
-                hanging.append(stalled)
-            elif self._is_overdue(stalled):
-                silent.append(stalled)
-        notes = []
-        wait = self._describe_wait()
-        if failing:
-            reason = self._explain_pass(failing[0])
-            notes.append(f"there were only errors for {_name(failing)} {wait} ({failing[0].error}); {reason}")
-        if hanging:
-            advice = "unless that is a long poll, give the caller a timeout, so that a hang fails the run"
-            notes.append(f"there was still no response to {_name(hanging)} {wait}; {advice}")
-        if silent:
-            notes.append(f"recovery was not tested for {_name(silent)}: no longer sent {wait}")
+            if describe := self._find_symptom(stalled):
+                symptoms.setdefault(describe, []).append(stalled)
+        notes = [describe(_name(group), group[0]) for describe, group in symptoms.items()]
+        for kind in self._relapsing[:1]:
+            counts = f"succeeded {format_count(kind.after, 'time')} {self._describe_wait()}"
+            notes.append(
+                f"recovery may be only partial: {kind.describe()} {counts}, and failed at least {kind.relapses:,} times"
+            )
         return notes
 
+    def _find_symptom(self, stalled: StalledKind) -> Callable[[str, StalledKind], str] | None:
+        if stalled.is_polling:
+            return self._describe_long_poll if stalled.poll_timeouts else None
+        if _has_only_errors(stalled):
+            return self._describe_errors
+        if stalled.waiting_since_us:
+            return self._describe_hang
+        return self._describe_silence if self._is_overdue(stalled) else None
+
+    def _describe_long_poll(self, name: str, _: StalledKind) -> str:
+        return f"there were only timeouts for {name} {self._describe_wait()}; unless that is a long poll, it hangs"
+
+    def _describe_errors(self, name: str, stalled: StalledKind) -> str:
+        reason = self._explain_pass(stalled)
+        return f"there were only errors for {name} {self._describe_wait()} ({stalled.error}); {reason}"
+
+    def _describe_hang(self, name: str, _: StalledKind) -> str:
+        advice = "unless that is a long poll, give the caller a timeout of up to 30 s, so that a hang fails the run"
+        return f"there was still no response to {name} {self._describe_wait()}; {advice}"
+
+    def _describe_silence(self, name: str, stalled: StalledKind) -> str:
+        caller = stalled.kind.caller
+        cause = f"{caller} has ended" if caller in self._finished else f"check that {caller} is not stuck"
+        return f"no recovery was seen for {name}: no longer sent {self._describe_wait()}; {cause}"
+
     def describe_doubt(self) -> str:
-        """Return what a plain PASS would hide: that a driver has tried in vain, but too briefly to prove anything."""
+        """Return what a plain PASS would hide: that a driver has tried in vain, although nothing is proven."""
         for stalled in self._stalled:
-            has_tried = _has_only_errors(stalled) or stalled.waiting_since_us
-            if has_tried and stalled.kind.is_from_driver and not stalled.is_polling:
+            has_tried = _has_only_errors(stalled) or stalled.waiting_since_us or stalled.poll_timeouts
+            if has_tried and stalled.kind.is_from_driver:
                 return f"`{stalled.kind.shape}` did not succeed again after the faults"
+        if self._relapsing:
+            return f"`{self._relapsing[0].shape}` still failed at times, long after the faults"
         return ""
 
     def _is_overdue(self, stalled: StalledKind) -> bool:
@@ -152,6 +170,9 @@ class Recovery:
         return self._waited_us > _MISSED_INTERVALS * stalled.interval_us
 
     def _explain_pass(self, stalled: StalledKind) -> str:
+        if stalled.refusals and stalled.failures:
+            total = stalled.refusals + stalled.failures
+            return f"the recovery check passes only because {stalled.refusals:,} of the {total:,} were mere refusals"
         if stalled.refusals:
             return "a refusal can be correct, so the recovery check accepts it"
         if self._excuse:

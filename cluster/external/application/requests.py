@@ -13,8 +13,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cluster.core.types import Micros
+from cluster.external.application.kinds import Attempt, Route
 from cluster.external.application.patterns import Write
-from cluster.external.application.work import Attempt, Route, WorkTally
+from cluster.external.application.work import WorkTally
 from cluster.net.decoding.connection import ConnectionDecoder
 from cluster.net.decoding.model import Request, RequestEvent
 from cluster.telemetry.traffic import REQUESTS_PER_EVENT_MAX, RequestLoss, RequestRecord, RequestsLogged

@@ -17,9 +17,10 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.targets import CLIENT
 from cluster.core.types import SECOND
 from cluster.external.application.aims import Aim, Aims, Strike
+from cluster.external.application.kinds import Route
 from cluster.external.application.patterns import Pattern, Write
 from cluster.external.application.requests import Exchange, RequestLog
-from cluster.external.application.work import Route, WorkTally
+from cluster.external.application.work import WorkTally
 from cluster.external.protocol import control
 from cluster.external.proxy.relay import RelayEnd
 from cluster.external.proxy.server_connection import ServerConnection

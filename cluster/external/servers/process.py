@@ -19,7 +19,8 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.grammar import parse
 from cluster.commands.targets import CLIENT
 from cluster.core.types import Micros, NodeId
-from cluster.external.application import work
+from cluster.external.application import kinds
+from cluster.external.application.work import WorkTally
 from cluster.external.protocol import control
 from cluster.external.proxy.datagrams import FLOWS_MAX
 from cluster.external.proxy.front_end import Refusal
@@ -92,7 +93,7 @@ class ServerRouter:
         file = spec.options.servers
         assert file is not None
         self._is_application = file.is_application
-        self._tally = work.WorkTally(spec.servers)
+        self._tally = WorkTally(spec.servers)
         self._tap = RequestTap(
             self._send_now, self._tally, keeps_values=file.keeps_request_values, passwords=spec.servers[0].masked
         )
@@ -296,7 +297,7 @@ class ServerRouter:
         for port in self._proxy.list_closed_ports():
             for server in self._spec.servers:
                 if server.is_driver and server.node in self._router.pids:
-                    self._tally.fail_to_connect(work.Route(server.node, port), self._clock.machine_us)
+                    self._tally.fail_to_connect(kinds.Route(server.node, port), self._clock.machine_us)
 
     def count_traffic(self) -> TrafficCounted:
         self._proxy.poll()

@@ -125,6 +125,8 @@ def _format_vacuous_application(report: ProgramReport, argv: Sequence[str], log_
     totals = report.totals
     failure = totals.unknowns[0]
     rows = [("VACUOUS", failure.finding.evidence), *_note_rows(failure), *_brief_summary_rows(report)]
+    if exception := failure.smallest.notes.get("exception"):
+        rows.append(("note", exception))
     rows += [row for row in warning_rows(report) if row[0] != "note"]
     rows = [(label, report.name_servers(text)) for label, text in rows]
     rows += [(label, path) for label, path in (("repro", failure.repro), ("page", report.page or failure.page)) if path]

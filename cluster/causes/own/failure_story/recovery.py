@@ -25,7 +25,7 @@ def describe_dead_kind(
     success = StoryLine(stalled.succeeded_us, "state", nodes, f"{subject} succeeds for the last time")
     text = f"{subject} still fails, {waited_s} s after the last fault: {stalled.error}"
     failure = StoryLine(status.at_us, "check", nodes, text, is_wrong=True, is_final=True)
-    headline = f"The application never recovered: {kind.shape} keeps failing."
+    headline = f"The application did not recover: {kind.shape} keeps failing."
     remark = "Hint: if it is only slow to recover, raise ready_timeout."
     return FailureStory(status.check_name, headline, (success, *_quote_error(records, stalled), failure), remark)
 

@@ -20,9 +20,9 @@ from cluster.commands.script import ScriptLine
 from cluster.commands.targets import CLIENT
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.application.aims import WRITES_MAX, Aim, Aims, Strike
+from cluster.external.application.kinds import Route
 from cluster.external.application.patterns import Pattern, Write
 from cluster.external.application.requests import Exchange, RequestLog
-from cluster.external.application.work import Route
 from cluster.external.checking.idle_faults import IdleFaults
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.outcome import MISSED_POINT_NOTE

@@ -6,9 +6,10 @@ from cluster.external.application.ending import Ending, Runtime
 from cluster.external.application.evidence import Evidence
 from cluster.external.application.exits import ExitPolicy
 from cluster.external.application.faults import FaultHistory
+from cluster.external.application.kinds import Route
 from cluster.external.application.patterns import Pattern
 from cluster.external.application.requests import RequestLog
-from cluster.external.application.work import Route, WorkTally
+from cluster.external.application.work import WorkTally
 from cluster.server_file.model import Server
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged, UnexpectedExit
 

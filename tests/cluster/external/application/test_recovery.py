@@ -1,5 +1,7 @@
 """When an application is dead after its faults, and how long a run waits to find out."""
 
+import itertools
+
 import pytest
 
 from tests.cluster.external.application.stage import STANDBY, WORKER, Stage
@@ -99,6 +101,14 @@ def test_caller_that_gives_up_proves_nothing():
     assert stage.ending.notes[0].endswith("(500 X); to test recovery, user must keep trying for 91 s")
 
 
+@pytest.mark.parametrize(("tried_s", "is_dead"), [(50, False), (100, True)])
+def test_long_run_is_judged_by_how_long_the_caller_tried(tried_s, is_dead):
+    stage = work_until_fault()
+    stage.http(ORDER, 500, count=tried_s, after_s=1)
+    stage.sleep(600)
+    assert bool(stage.end()) == is_dead
+
+
 def test_kind_that_is_no_longer_sent_gets_a_note():
     stage = work_until_fault()
     assert (stage.end(), stage.ending.doubt) == ("", "")
@@ -131,6 +141,48 @@ def test_timeouts_of_a_get_are_failures_unless_it_looks_like_a_long_poll(usual_s
     stage.http("GET /events", 200, count=12, after_s=usual_s)
     stage.fault()
     assert bool(stage.end(lambda: stage.http("GET /events", None, after_s=5))) == is_dead
+
+
+@pytest.mark.parametrize("sign", ["held", "other requests"])
+def test_long_poll_that_began_with_a_backlog_only_gets_a_note(sign):
+    stage = Stage()
+    stage.http("GET /events", 200, count=3)
+    if sign == "held":
+        stage.talk(b"GET /events HTTP/1.1\r\n\r\n")
+        stage.sleep(1)
+    stage.fault()
+
+    def drive():
+        stage.http(ORDER, 200, count=sign == "other requests")
+        stage.http("GET /events", None, after_s=5)
+
+    assert stage.end(drive) == ""
+    assert stage.ending.notes[0].endswith("unless that is a long poll, it hangs")
+
+
+@pytest.mark.parametrize(("before", "status"), [(12, 500), (400, 500), (12, 200), (400, 200)])
+def test_names_in_a_path_do_not_hide_an_outage(before, status):
+    stage = Stage()
+    requests = ("GET /users/" + "".join(name) for name in itertools.product("ghijklmnop", repeat=4))
+    for request in itertools.islice(requests, before):
+        stage.http(request, 200)
+    stage.fault()
+
+    def drive():
+        for request in itertools.islice(requests, 3):
+            stage.http(request, status)
+
+    assert stage.end(drive).startswith("`GET …` from user to api") == (status == 500)
+    assert stage.ending.notes == []
+
+
+@pytest.mark.parametrize(("broken_s", "is_doubted"), [(3, False), (20, True)])
+def test_lasting_failures_between_successes_qualify_the_pass(broken_s, is_doubted):
+    stage = work_until_fault()
+    for _ in range(20):
+        stage.http(ORDER, 200, after_s=1)
+        stage.http(ORDER, 500 if stage.since_fault_s < broken_s else 200)
+    assert (stage.end(), bool(stage.ending.doubt), bool(stage.ending.notes)) == ("", is_doubted, is_doubted)
 
 
 def test_former_leader_may_fail_what_another_server_handles():

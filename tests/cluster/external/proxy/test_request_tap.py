@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.external.application.work import Route, WorkTally
+from cluster.external.application.kinds import Route
+from cluster.external.application.work import WorkTally
 from cluster.external.proxy import request_tap
 from cluster.telemetry.traffic import ALL_CLIENTS
 
