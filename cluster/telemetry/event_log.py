@@ -103,6 +103,8 @@ def _describe_phase(event: traffic.PhaseChanged, before: ClusterView, after: Clu
     text = event.detail or _PHASE_TEXTS.get(event.phase, event.phase)
     if event.phase == traffic.PHASE_RUNNING and after.lab is not None and after.servers:
         text = "all servers are ready" + ("; workload started" if after.lab.workload else "")
+    elif before.traffic.awaited and event.phase == traffic.PHASE_FINISHING and not event.detail:
+        text = "the wait has ended; stopping the drivers"
     return LogLine(event.at_us, "", "LAB", text)
 
 

@@ -85,7 +85,7 @@ class StallReport:
             case e.CommandDone(outcome=CommandOutcome.FAILED):
                 self._failed.append(event)
             case PhaseChanged() if event.phase == PHASE_FINISHING:
-                self._workload_ended_us = event.at_us
+                self._workload_ended_us = self._workload_ended_us or event.at_us
             case e.CheckStatusChanged(state="violated") if event.check_name not in (EXPECTATIONS, _AVAILABILITY):
                 self._has_other_violation = True
 

@@ -355,6 +355,8 @@ class MilestoneReached(msgspec.Struct, frozen=True, array_like=True, tag="milest
 class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
     """The run entered a new phase. For `PHASE_FAILED`, `detail` is the error message.
 
+    `PHASE_FINISHING` is repeated when an unusual wait begins, with its reason as `detail`, and when that wait ends.
+
     `is_usage_error` is set if the cause of a failure is the user's configuration rather than the environment.
     """
 

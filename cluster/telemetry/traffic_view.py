@@ -20,6 +20,7 @@ from cluster.telemetry.traffic import (
     MESSAGE_HELD,
     MESSAGES_MAX,
     PHASE_FAILED,
+    PHASE_FINISHING,
     PHASE_RUNNING,
     PHASE_STARTING,
     STDERR_LINES_MAX,
@@ -61,6 +62,7 @@ class TrafficView(msgspec.Struct, frozen=True):
         state_violations: The proof of each violated check of those states.
         spreads: How the values of the `broadcast` workload reached the nodes.
         requests: The decoded requests of an application.
+        awaited: Why the end of the run is delayed, or "".
     """
 
     phase: str = PHASE_STARTING
@@ -80,6 +82,7 @@ class TrafficView(msgspec.Struct, frozen=True):
     state_violations: tuple[StateViolated, ...] = ()
     spreads: Spreads = Spreads()
     requests: RequestGroups = RequestGroups()
+    awaited: str = ""
 
 
 def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
@@ -112,7 +115,8 @@ def _with_phase(traffic: TrafficView, event: PhaseChanged) -> TrafficView:
     if event.phase == PHASE_RUNNING:
         return replace(traffic, phase=PHASE_RUNNING, started_us=event.at_us)
     failure = event.detail if event.phase == PHASE_FAILED else ""
-    return replace(traffic, phase=event.phase, failure=failure, is_usage_error=event.is_usage_error)
+    awaited = event.detail if event.phase == PHASE_FINISHING else ""
+    return replace(traffic, phase=event.phase, failure=failure, awaited=awaited, is_usage_error=event.is_usage_error)
 
 
 def _with_messages(traffic: TrafficView, event: MessagesLogged) -> TrafficView:

@@ -16,8 +16,10 @@ from tests.cluster.external.proxy.network import until
 from tests.cluster.external.sim.servers.rig import open_sweep, python_table
 from tests.e2e import cli_process
 from tests.e2e.shop import check_table
+from tests.e2e.test_servers import start_text
 from tests.programs import needs
 from tui.cli.work_report import work_rows
+from tui.modes.own.panes import narrator
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
 
@@ -173,3 +175,12 @@ async def test_verdicts_in_real_time(tmp_path, runtime):
     assert {case: report["verdict"] for case, report in reports.items()} == {case: case.verdict for case in CASES}
     assert [report["reason"] for case, report in reports.items() if case.evidence not in report["reason"]] == []
     assert reports[CASES[-1]]["unexpected_exits"] == []
+
+
+async def test_dashboard_says_what_the_end_of_the_run_waits_for(labs, tmp_path):
+    lab = await start_text(labs, CASES[0].write(tmp_path).read_text())
+    await lab.until(lambda view: view.traffic.counts.answered >= 12)
+    await lab.order(CRASH)
+    await lab.order("finish")
+    view = await lab.until(lambda view: view.traffic.awaited)
+    assert narrator.narrate(view).text.endswith("s for `POST /orders` from user to api to succeed again.")

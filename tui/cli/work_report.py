@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from rich.cells import cell_len, set_cell_size
 
 from cluster.net.decoding.model import LOGIN
+from cluster.telemetry.events import Event
+from cluster.telemetry.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.work import NO_RESPONSE, RequestKind, Work, select_telling
 from cluster.text.phrases import format_count
+from tui.cli.exits import GOOD, print_error
 from tui.cli.script_report import LABEL_WIDTH, Row, list_rows
 
 _KINDS_SHOWN_MAX = 6  # so that a passing report fits on a screen of 24 rows
@@ -25,6 +28,13 @@ def work_rows(work: Work) -> list[Row]:
     if len(strikes) > _STRIKES_SHOWN_MAX:
         rows.append(("", f"and {len(strikes) - _STRIKES_SHOWN_MAX} more (see --json)"))
     return rows
+
+
+def print_waits(batch: Iterable[Event]) -> None:
+    """Say why the end of a run takes longer than usual."""
+    for event in batch:
+        if isinstance(event, PhaseChanged) and event.phase == PHASE_FINISHING and event.detail:
+            print_error(event.detail, GOOD)
 
 
 def _select_kinds(work: Work) -> list[RequestKind]:
@@ -53,7 +63,7 @@ def _format_table(kinds: Sequence[RequestKind], *, has_faults: bool) -> list[str
     for heading in headings:
         cells = [heading, *(f"{sum(getattr(kind, heading) for kind in group):,}" for group in groups)]
         width = max(map(len, cells))
-        columns.append([cell.rjust(width + 1) for cell in cells])
+        columns.append([cell.rjust(width + 2) for cell in cells])
     figures = ["".join(cells) for cells in zip(*columns, strict=True)]
     name_width = _TABLE_WIDTH - len(figures[0])
     title = "Successes before and after the faults:" if has_faults else "Results without any fault:"

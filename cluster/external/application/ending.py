@@ -20,10 +20,11 @@ _STOP_US: Final[Micros] = 60 * SECOND  # a driver that ignores its stop signal i
 
 
 class Wait(NamedTuple):
-    """Let the programs run for `timeout_us`, or `until` a condition holds."""
+    """Let the programs run for `timeout_us`, or `until` a condition holds. `reason` explains an unusual wait."""
 
     timeout_us: Micros
     until: Callable[[], bool] = lambda: False
+    reason: str = ""
 
 
 class Runtime(NamedTuple):
@@ -84,8 +85,9 @@ class Ending:
         """Keep the drivers running until each stalled kind of request works again, is given up, or is dead."""
         self._exits.is_recovering = True
         recovery = self._assess(runtime)
-        while recovery.should_wait():
-            yield Wait(_POLL_US)
+        reason = recovery.explain_wait()
+        while recovery.explain_wait():
+            yield Wait(_POLL_US, reason=reason)
             recovery = self._assess(runtime)
         self._exits.is_recovering = False
         if problem := recovery.find_problem():
@@ -115,7 +117,8 @@ class Ending:
     def _try_failing_drivers(self, runtime: Runtime) -> Iterator[Wait]:
         """Give a driver that has failed every time a try without any fault. A random run seldom has room for one."""
         timeout_us = AFTERMATH_US + self._ready_timeout_us
-        yield Wait(timeout_us, lambda: not self._exits.has_doubtful_driver(runtime.now_us()))
+        reason = f"waiting up to {timeout_us // SECOND} s to see whether a failed driver works without faults"
+        yield Wait(timeout_us, lambda: not self._exits.has_doubtful_driver(runtime.now_us()), reason)
         self.broken_driver = self._exits.describe_broken_driver(runtime.now_us())
 
     def _describe_unfinished(self, driver: Server) -> Problem:

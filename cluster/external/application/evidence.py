@@ -62,10 +62,11 @@ class Evidence(NamedTuple):
             subject += " from the drivers"
         reason = f"{subject} succeeded, and at least {SUCCESSES_MIN} must"
         if _have_mostly_failed(telling):
+            hint = "correct that error first"
             if _count_successes(kinds) > successes:
-                reason += " (health checks and other routine requests do not count)"
+                hint += "; logins and health checks do not count as work"
             worst = max(telling, key=lambda kind: kind.failed)
-            return Vacuity(f"{reason}; {_describe_errors(worst)}", "correct that error first")
+            return Vacuity(f"{reason}; {_describe_errors(worst)}", hint)
         if self.sees_only_proxies:
             reason += "; only those to a {PORT.proxy} port count"
         hint = "check the addresses that the programs use, and their logs (--log-dir); if they are slow, raise --for"

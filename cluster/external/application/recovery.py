@@ -77,10 +77,13 @@ class Recovery:
             return f"the exit of {stopped}"
         return "so long a fault or `ready_timeout`" if self._allowed_us > WAIT_MAX_US else ""
 
-    def should_wait(self) -> bool:
-        if self._excuse or self._waited_us >= self._allowed_us:
-            return False
-        return any(map(self._is_undecided, self._stalled))
+    def explain_wait(self) -> str:
+        """Return why the run must wait longer, or "" if it can end."""
+        undecided = next(filter(self._is_undecided, self._stalled), None)
+        remaining_us = self._allowed_us - self._waited_us
+        if undecided is None or self._excuse or remaining_us <= 0:
+            return ""
+        return f"waiting up to {remaining_us / SECOND:.0f} s for {undecided.kind.describe()} to succeed again"
 
     def _is_undecided(self, stalled: StalledKind) -> bool:
         """Return whether its caller is probably still trying, and has had no answer."""
@@ -101,7 +104,7 @@ class Recovery:
         return last_failure_us >= self._allowed_us or self._is_undecided(stalled)
 
     def find_problem(self) -> Problem | None:
-        """Return the violation of the `recovery` check, if any. Call it once `should_wait` is false."""
+        """Return the violation of the `recovery` check, if any. Call it once the run can end."""
         dead = next(filter(self._is_dead, self._stalled), None)
         if dead is None or self._excuse or self._waited_us < self._allowed_us:
             return None

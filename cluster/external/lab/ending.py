@@ -79,6 +79,9 @@ class RunEnding:
             await self._perform(wait)
 
     async def _perform(self, wait: Wait) -> None:
+        reason = "" if wait.until() else wait.reason
+        if reason != self._event_hub.view.traffic.awaited and not self._phases.is_aborted:
+            self._event_hub.emit(traffic.PhaseChanged(now_us(), traffic.PHASE_FINISHING, reason))
         await self._event_hub.wait_until(lambda _: wait.until(), wait.timeout_us)
 
     def _stop_drivers(self) -> None:

@@ -34,6 +34,7 @@ from tui.cli.own.headless_report import format_client_addresses, format_own_repo
 from tui.cli.own.pages import load_story, save_run, with_kept_files
 from tui.cli.own.sim_command import format_sim_command
 from tui.cli.script_player import Steps, run_script
+from tui.cli.work_report import print_waits
 
 
 class OutputOptions(NamedTuple):
@@ -133,6 +134,7 @@ class OwnRun(LabDriver):
         return self.reporter.view.traffic.phase
 
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
+        print_waits(batch)
         for event in batch:
             self._print_logs(event)
 

@@ -169,4 +169,6 @@ def describe_verdict(view: ClusterView) -> VerdictText:
     for check in view.checks.values():
         if check.state == "unknown":
             return VerdictText("UNKNOWN", f"{display_check(check.check_name)}: {check.evidence}", "warn")
+    if result.work and result.work.doubt:
+        return VerdictText("PASS", f"no check failed, but {result.work.doubt}", "warn")
     return VerdictText("PASS", "no check failed" if view.checks else "nothing was checked", "good")

@@ -82,6 +82,8 @@ def _narrate_verdict(view: ClusterView) -> Narration | None:
 def _narrate_phase(view: ClusterView) -> Narration | None:
     if view.closed:
         return Narration(f"The lab has stopped: {view.closed}.", "dim")
+    if view.traffic.awaited:
+        return Narration(f"All faults are healed, and faultline is {view.traffic.awaited}.", "warn")
     if view.traffic.phase == traffic.PHASE_FINISHING:
         steps = (
             "The drivers stop, and then the checks run"
