@@ -108,10 +108,7 @@ class Recovery:
         dead = next(filter(self._is_dead, self._stalled), None)
         if dead is None or self._excuse or self._waited_us < self._allowed_us:
             return None
-        text = (
-            f"{dead.kind.describe()} had succeeded {format_count(dead.kind.succeeded, 'time')}, "
-            f"but only failed {self._describe_wait()}: {dead.error}"
-        )
+        text = f"{dead.kind.describe()} only failed {self._describe_wait()}: {dead.error}"
         return Problem(dead.nodes[1], ProblemKind.DEAD, text, detail=ViolationDetail(stalled=dead))
 
     def list_notes(self) -> list[str]:

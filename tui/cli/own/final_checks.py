@@ -21,7 +21,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.lab.headless import stop_on_signals
 from tui.cli.own.report import format_own_exit_summary
 from tui.cli.script_report import format_rows, script_rows
-from tui.cli.work_report import print_waits, work_rows
+from tui.cli.work_report import print_waits
 from tui.modes.lab.summary import stops_on_quit
 from tui.shell.store import Store
 
@@ -67,9 +67,7 @@ async def _finish(session: Session, store: Store) -> None:
 def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: RunVerdict) -> list[str]:
     """Return the lines to print on exit: the script's results, the witness, a summary and the verdict."""
     result = view.traffic.result
-    rows = list(script_rows(script))
-    if result is not None and result.work:
-        rows += work_rows(result.work)
+    rows = script_rows(script)
     lines = format_rows([(label, name_servers(view, text)) for label, text in rows])
     lines += [f"warning: {warning.text}" for warning in list_file_warnings(view)]
     if result is not None:

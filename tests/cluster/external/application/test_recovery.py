@@ -36,7 +36,7 @@ def test_application_that_works_again_is_not_kept_waiting():
 def test_kind_that_fails_throughout_the_wait_is_dead(fail, error):
     stage = work_until_fault()
     text = stage.end(lambda: fail(stage))
-    assert text.startswith("`POST /orders` from user to api had succeeded 12 times, but only failed in the 9")
+    assert text.startswith("`POST /orders` from user to api only failed in the 9")
     assert text.endswith(error)
 
 

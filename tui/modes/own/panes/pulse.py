@@ -40,6 +40,8 @@ def _describe_safety(view: ClusterView) -> Label:
         return Label(wordings, "badge.bad")
     if (pending := list_pending_checks(view)) and style != "bad":
         names = pending[0] if len(pending) == 1 else count(len(pending), "check")
+        if view.traffic.awaited:
+            return Label(("? waiting for the application to recover", "? waiting"), "warn")
         if view.traffic.phase == PHASE_FINISHING:
             return Label((f"? checking {names}", "? checking"), "warn")
         return Label((f"? {names}: checked at the end (C)", "? checked at the end (C)"), "dim")
