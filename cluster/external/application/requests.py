@@ -113,6 +113,8 @@ class RequestReader:
         if exchanges:
             self._last_write = Write.build([each.request.shape for each in exchanges], self._last_write)
             self._on_write(self._last_write, exchanges)
+        if self._decoder.is_opaque:
+            self._forget_pending()
 
     def _begin(self, request: Request, now_us: Micros) -> Exchange:
         route = self._route
@@ -175,8 +177,6 @@ class RequestReader:
 
     def close(self, now_us: Micros) -> None:
         """Record that the caller reads no more. A response that still arrives shows what its request has done."""
-        if self._decoder.is_opaque:
-            self._forget_pending()
         self.stop_sending(now_us)
         if not self._loss:
             self._loss = "connection"
