@@ -44,7 +44,7 @@ class Evidence(NamedTuple):
         if self.has_checks and (vacuity := self._explain_lack_of_work()):
             return vacuity
         if self.broken_driver:
-            return Vacuity(self.broken_driver, "make it succeed without faults first")
+            return Vacuity(self.broken_driver, "first make the driver succeed without faults")
         if self._have_faults_come_too_late():
             reason = "every fault came after the last request, so none could affect the application"
             hint = 'repeat the work with on_exit = "restart", or aim a script\'s faults at requests with `after`'
@@ -62,7 +62,7 @@ class Evidence(NamedTuple):
             subject += " from the drivers"
         reason = f"{subject} succeeded, and at least {SUCCESSES_MIN} must"
         if _have_mostly_failed(telling):
-            hint = "correct that error first"
+            hint = "first make the requests succeed"
             if _count_successes(kinds) > successes:
                 hint += "; logins and health checks do not count as work"
             worst = max(telling, key=lambda kind: kind.failed)
