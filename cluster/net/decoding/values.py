@@ -45,6 +45,11 @@ def shorten(text: str, limit: int) -> str:
     return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
+def is_whole(value: str) -> bool:
+    """Return whether a formatted value lacks nothing. Whatever is left out of a value must leave one of these marks."""
+    return not any(mark in value for mark in ("…", MASK, "<binary"))
+
+
 def is_secret_name(text: str) -> bool:
     return bool(_SECRET_NAME.search(text))
 

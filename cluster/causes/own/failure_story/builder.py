@@ -118,7 +118,7 @@ def build_failure_story(
             shown[-2:] = [replace(last, nodes=last.nodes + role.nodes, text=f"{role.text}, and {last.text}")]
     remark = "\n".join(display(each, is_users=each in verbatim) for each in remarks if each)
     headline = display(addition.headline or story.headline, is_users=is_application_check)
-    return FailureStory(check, headline, tuple(shown), remark, advice=addition.advice)
+    return FailureStory(check, headline, tuple(shown), remark, advice=addition.advice, followed_id=requests.followed_id)
 
 
 def _describe_reruns(diagnosis: Diagnosis) -> str:

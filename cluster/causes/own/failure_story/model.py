@@ -52,6 +52,7 @@ class FailureStory(msgspec.Struct, frozen=True):
         remark: Follows the lines, and says for example how many faults they omit.
         since_us: If not 0, the lines show damage to data of this time, which no earlier crash can have destroyed.
         advice: The remarks that even a report without the lines must show.
+        followed_id: The word of an application's check by which its requests were chosen, such as an order's ID.
     """
 
     check: str
@@ -60,6 +61,7 @@ class FailureStory(msgspec.Struct, frozen=True):
     remark: str = ""
     since_us: Micros = 0
     advice: tuple[str, ...] = ()
+    followed_id: str = ""
 
     def document(self) -> dict[str, object]:
         lines = [

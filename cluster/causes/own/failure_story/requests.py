@@ -147,7 +147,7 @@ class RequestStory:
         self._is_complete = not records.lacks_requests  # otherwise the absence of a request proves nothing
         self._requests = sorted(records.requests.values(), key=lambda each: each.id)
         self._names = names
-        self._id, named = find_id(evidence, self._requests)
+        self.followed_id, named = find_id(evidence, self._requests)
         self._all_named = named
         # A read after the last write only shows the damage again.
         last_us = max((max(each.sent_us, each.ended_us) for each in named if is_write(each)), default=sys.maxsize)
@@ -182,9 +182,9 @@ class RequestStory:
         shown = sorted(chosen, key=lambda each: each.id)
         remark = ""
         if self._named:
-            count = sum(_contains(each, self._id) for each in shown)
+            count = sum(_contains(each, self.followed_id) for each in shown)
             share = "all" if count >= len(self._all_named) else f"{count} of the {len(self._all_named)}"
-            remark = f"These include {share} recorded requests with {self._id}."
+            remark = f"These include {share} recorded requests with {self.followed_id}."
             remark += self._describe_missing() if self._is_complete else " Some requests were not recorded."
         began = {fault.line.at_us: fault.line.fault for fault in faults}  # a pause begins at the time of its request
         lines = (self._describe(each, shown, each.sent_us) for each in shown)
@@ -193,9 +193,9 @@ class RequestStory:
     def _describe_missing(self) -> str:
         """Name the write that similar IDs have, and the check's ID lacks."""
         first = self._all_named[0]
-        digits = r"[0-9a-f]" if re.search(r"\d[a-f]", self._id) else r"\d"
-        pattern = re.compile(rf"\b{re.sub(digits, lambda _: digits, re.escape(self._id))}\b")
-        texts = (_drop_other_ids(each.text, self._id) for each in self._requests if each.shape == first.shape)
+        digits = r"[0-9a-f]" if re.search(r"\d[a-f]", self.followed_id) else r"\d"
+        pattern = re.compile(rf"\b{re.sub(digits, lambda _: digits, re.escape(self.followed_id))}\b")
+        texts = (_drop_other_ids(each.text, self.followed_id) for each in self._requests if each.shape == first.shape)
         found = (word for text in texts for word in pattern.findall(text) if _find_word(first.text, word) < 0)
         siblings = list(dict.fromkeys(found))[:_SIBLINGS_MAX]
         shapes = {each.shape for each in self._all_named}
@@ -207,7 +207,7 @@ class RequestStory:
                 if 2 * counts[shape] > len(siblings):
                     source = self._names.get(request.source, request.source)
                     sent = f"{source} also sent `{self._abridge(shape, _RESULT_CHARS_MAX)}`"
-                    return f" For similar IDs, such as {sibling}, {sent}, but not for {self._id}."
+                    return f" For similar IDs, such as {sibling}, {sent}, but not for {self.followed_id}."
         return ""
 
     def _list_takeover(self, fault: Fault) -> list[RequestRecord]:
@@ -291,8 +291,10 @@ class RequestStory:
         if table := _TABLE.search(request.shape):
             words[1:] = [table[1]]
         label = self._abridge(" ".join(words), _LABEL_CHARS_MAX)
-        lacks_id = self._id and _find_word(request.text, self._id) >= 0 > _find_word(label, self._id)
-        return f"{label} {self._id}" if lacks_id else label
+        lacks_id = self.followed_id and _find_word(request.text, self.followed_id) >= 0 > _find_word(
+            label, self.followed_id
+        )
+        return f"{label} {self.followed_id}" if lacks_id else label
 
     def _describe_ending(self, request: RequestRecord, shown: Sequence[RequestRecord]) -> str:
         """Say how the transaction of a write has ended, unless a line shows that."""
@@ -317,15 +319,17 @@ class RequestStory:
 
     def _abridge(self, text: str, chars_max: int) -> str:
         """Shorten a text, but keep the ID in it."""
-        text = _LONG_ID.sub(lambda found: found[0] if found[0] == self._id else f"{found[0][:_HASH_CHARS]}…", text)
+        text = _LONG_ID.sub(
+            lambda found: found[0] if found[0] == self.followed_id else f"{found[0][:_HASH_CHARS]}…", text
+        )
         if len(text) > chars_max:
             text = _COLUMNS.sub("SELECT … FROM", text)
         if len(text) <= chars_max:
             return text
-        index = _find_word(text, self._id) if self._id else -1
-        if index + len(self._id) < chars_max:
+        index = _find_word(text, self.followed_id) if self.followed_id else -1
+        if index + len(self.followed_id) < chars_max:
             return f"{text[: chars_max - 1]}…"
         half = chars_max // 2
         start = max(half, index - half // 2)
-        end = index + len(self._id) + half // 3
+        end = index + len(self.followed_id) + half // 3
         return f"{text[: half - 1]}…{text[start:end]}" + "…" * (end < len(text))

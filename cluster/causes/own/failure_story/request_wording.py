@@ -1,0 +1,68 @@
+"""Words an application's request for a story or a picture. A shortened text keeps `followed_id`, which can be ""."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from cluster.causes.own.failure_story.request_ids import LONG_ID, find_word, has_id
+from cluster.core.types import SECOND, Micros
+from cluster.telemetry.traffic import RequestRecord
+from cluster.text.durations import format_duration
+
+SLOW_US: Final[Micros] = SECOND  # such a response has waited for something, as for a row's lock
+_LABEL_CHARS_MAX = 30
+_HASH_CHARS = 6  # enough to tell tokens apart
+_COLUMNS = re.compile(r"(?i)^select\s.*?\sfrom\b")
+
+
+def label_request(request: RequestRecord, followed_id: str) -> str:
+    """Name a request by its command, its table, key or path, and the ID if it has it."""
+    words = request.text.split()[:2]
+    if request.subject and request.subject not in request.shape.split()[:2]:  # as in `INSERT INTO orders`
+        words[1:] = [request.subject]
+    label = abridge(" ".join(words), _LABEL_CHARS_MAX, followed_id)
+    if has_id(request.text, followed_id) and not has_id(label, followed_id):
+        return f"{label} {followed_id}"
+    return label
+
+
+def describe_fate(request: RequestRecord) -> str:
+    """Say what became of a write, or return "" if its result says that already."""
+    if request.fate == "partial":
+        return "only partly committed"
+    if request.is_error:
+        return ""
+    if request.fate == "rolled-back":
+        return "rolled back"
+    if request.fate == "abandoned":
+        return "never committed"
+    if not request.result:
+        return ""
+    if request.fate in ("open", "unknown"):
+        return "not seen to commit"
+    if request.fate != "committed" or request.settled_by in (0, request.id):
+        return ""
+    delay_us = request.settled_us - request.ended_us
+    return f"committed {format_duration(delay_us)} later" if delay_us >= SLOW_US else "then committed"
+
+
+def abridge(text: str, chars_max: int, followed_id: str) -> str:
+    """Shorten a text, but keep the ID in it."""
+
+    def shorten_other_id(found: re.Match[str]) -> str:
+        return found[0] if found[0] == followed_id else f"{found[0][:_HASH_CHARS]}…"
+
+    text = LONG_ID.sub(shorten_other_id, text)
+    if len(text) > chars_max:
+        text = _COLUMNS.sub("SELECT … FROM", text)
+    if len(text) <= chars_max:
+        return text
+    index = find_word(text, followed_id) if followed_id else -1
+    if index + len(followed_id) < chars_max:
+        return f"{text[: chars_max - 1]}…"
+    half = chars_max // 2
+    start = max(half, index - half // 2)
+    end = index + len(followed_id) + half // 3
+    ellipsis = "…" if end < len(text) else ""
+    return f"{text[: half - 1]}…{text[start:end]}{ellipsis}"
