@@ -16,7 +16,6 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.processes.ports import is_free
 from cluster.session.live import LiveSession
 from cluster.telemetry.events import FaultPlanApplied, NodeWarning
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
@@ -188,6 +187,16 @@ async def respond_once(reader, writer):
         writer.write(b"from the host\n")
 
 
+def list_held_ports(runtime):
+    """Return the ports of this test's processes. A released port is not free for long: the next lab takes its block."""
+    ports = set()
+    for process in psutil.process_iter():
+        with suppress(psutil.Error):
+            if process.environ().get("XDG_RUNTIME_DIR") == str(runtime):
+                ports.update(each.laddr.port for each in process.net_connections())
+    return ports
+
+
 def read_namespace(pid, kind):
     return os.readlink(f"/proc/{pid}/ns/{kind}")
 
@@ -211,6 +220,8 @@ async def test_ordinary_user_gets_private_networks_and_kill_leaves_nothing(runti
         servers = [node.pid for node in view.nodes.values()]
         assert len({read_namespace(pid, "net") for pid in (*servers, ui.pid)}) == 4
         assert all(psutil.Process(pid).uids().effective == os.geteuid() for pid in servers)
+        ports = {port.port for server in view.servers for port in server.ports}
+        assert ports <= list_held_ports(runtime)
         family = psutil.Process(ui.pid).children(recursive=True)
         mounts = read_namespace(servers[0], "mnt")
         (keeper,) = (each for each in family if each.pid not in servers and read_namespace(each.pid, "mnt") == mounts)
@@ -224,7 +235,7 @@ async def test_ordinary_user_gets_private_networks_and_kill_leaves_nothing(runti
         await ui.wait()
     assert not os.listdir(runtime / "faultline")
     assert not [mount for mount in psutil.disk_partitions(all=True) if str(runtime) in mount.mountpoint]
-    assert all(is_free(port.port) for server in view.servers for port in server.ports)
+    assert not list_held_ports(runtime) & ports
 
 
 def run_without_namespaces(runtime, *arguments, script=""):
