@@ -35,6 +35,7 @@ from cluster.check.violation import UNKNOWN
 from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.core.types import MS, SECOND, Micros
+from cluster.external.application.patterns import Pattern
 from cluster.external.checking.checkers import NO_CRASHES, RECOVERY
 from cluster.external.checking.durability import DurabilityCheck
 from cluster.external.sim.messages.loops import LOOP
@@ -382,6 +383,7 @@ def _shrink_application(search: Shrinker) -> None:
         search.try_first([_close_gaps(edits.with_faults(search.setup, quick))])
     _end_after_guilty_fault(search)
     _keep_nearest_faults(search)
+    _keep_aimed_fault(search)
     _remove_faults(search)
     _remove_points(search)
     _shorten_aimed_pause(search)
@@ -407,6 +409,25 @@ def _end_after_guilty_fault(search: Shrinker) -> None:
             passing = count
         else:
             failing = count
+
+
+def _keep_aimed_fault(search: Shrinker) -> None:
+    """Try the last aimed fault alone, at a request like the one that it struck.
+
+    Without an earlier pause, that request comes sooner. At its old time, the fault would strike an empty poll or
+    nothing at all, and the pause would seem to be a cause.
+    """
+    setup = search.setup
+    faults = edits.list_faults(setup)
+    if len(faults) < 2:
+        return
+    guesses: list[ScriptLine] = []
+    for line in faults:
+        if isinstance(line.command, model.Aimable) and line.command.after:
+            pattern = Pattern.parse(line.command.after)._replace(needs_data=True)
+            sooner = replace(line, at_us=faults[0].at_us)
+            guesses = [replace(sooner, command=replace(line.command, after=pattern.format())), sooner]
+    search.try_first(edits.with_faults(setup, [guess]) for guess in dict.fromkeys(guesses))
 
 
 def _shorten_aimed_pause(search: Shrinker) -> None:
