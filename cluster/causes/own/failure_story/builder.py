@@ -11,13 +11,15 @@ from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
 from cluster.causes.own.failure_story.checks import CheckStory, describe_check
-from cluster.causes.own.failure_story.context import Context
+from cluster.causes.own.failure_story.context import BEFORE_RESPONSE, Context
 from cluster.causes.own.failure_story.legacy import read_cause
 from cluster.causes.own.failure_story.milestones import add_milestones
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.processes import select_dead_thread
 from cluster.causes.own.failure_story.proofs import DURABILITY, describe_violation
 from cluster.causes.own.failure_story.records import StoryRecords
+from cluster.causes.own.failure_story.request_choice import Link, RequestChoice
+from cluster.causes.own.failure_story.request_wording import label_request
 from cluster.causes.own.failure_story.requests import RequestStory
 from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fault, Focus, Rating
 from cluster.core.types import MS, SECOND, Micros
@@ -76,11 +78,13 @@ def build_failure_story(
     if is_application_check and not named:  # without a clue, a longer fault is the likelier one
         ranked.sort(key=lambda fault: (focus.rate(fault), fault.line.at_us - fault.ended_us))
     faults = _select_faults(context, focus, ranked, diagnosis)
-    interrupting = [each for each in faults if requests.is_interrupted_by(each) and focus.rate(each) <= Rating.DIRECT]
-    faults = faults if diagnosis.runs else interrupting or faults  # the others are only counted
+    if is_application_check and not diagnosis.causes:
+        faults = _select_by_requests(requests.choice, focus, ranked, faults)
     roles = _list_roles(context, focus, proof)
+    request_lines, request_remark = requests.describe_all(faults) if faults or is_application_check else ([], "")
+    for fault in faults:
+        _name_struck_request(fault, request_lines)
     lines = [line for fault in faults for line in _describe_fault(fault, focus, proof)]
-    request_lines, request_remark = requests.describe_all(faults)
     has_fault = any(fault.verb != EXIT for fault in ranked)
     addition = CheckStory()
     if is_application_check:
@@ -118,7 +122,7 @@ def build_failure_story(
             shown[-2:] = [replace(last, nodes=last.nodes + role.nodes, text=f"{role.text}, and {last.text}")]
     remark = "\n".join(display(each, is_users=each in verbatim) for each in remarks if each)
     headline = display(addition.headline or story.headline, is_users=is_application_check)
-    return FailureStory(check, headline, tuple(shown), remark, advice=addition.advice, followed_id=requests.followed_id)
+    return FailureStory(check, headline, tuple(shown), remark, advice=addition.advice, followed_id=requests.trail.id)
 
 
 def _describe_reruns(diagnosis: Diagnosis) -> str:
@@ -144,6 +148,32 @@ def _select_faults(context: Context, focus: Focus, ranked: Sequence[Fault], diag
     # Most bugs that need an action also need some outages, which would crowd it out.
     actions = [fault for fault in (*shown, *others) if fault.verb == "action"]
     return shown + [fault for fault in actions[:1] if fault not in shown]
+
+
+def _select_by_requests(
+    choice: RequestChoice, focus: Focus, ranked: Sequence[Fault], timely: list[Fault]
+) -> list[Fault]:
+    """Return the faults that an application's requests connect with its failure, or else the `timely` ones."""
+    links = {fault: choice.rate(fault) for fault in ranked if fault.had_effect}
+    closest = sorted(links, key=links.__getitem__)
+    if linked := [fault for fault in closest if links[fault] <= Link.STRUCK_HANDLER]:
+        return linked[:_FAULTS_MAX]
+    if marking := [fault for fault in closest if links[fault] is Link.LEFT_MARK]:
+        return marking[:1]
+    interrupting = [each for each in timely if choice.is_interrupted_by(each) and focus.rate(each) <= Rating.DIRECT]
+    destructive = [each for each in timely if focus.rate(each) is Rating.DESTRUCTIVE]
+    at_writes = [fault for fault in closest if links[fault] is Link.STRUCK_WRITE]
+    return interrupting or destructive or at_writes[:_FAULTS_MAX] or timely
+
+
+def _name_struck_request(fault: Fault, request_lines: Sequence[StoryLine]) -> None:
+    """Let a fault's line name its request, unless that is the previous line."""
+    earlier = sorted((line for line in request_lines if line.at_us <= fault.line.at_us), key=_order_line)
+    if fault.request is None or (earlier and earlier[-1].request == fault.request):
+        return
+    label = label_request(fault.request, "")
+    text = fault.line.text.replace(BEFORE_RESPONSE, f"{BEFORE_RESPONSE} to `{label}`")
+    fault.line = replace(fault.line, text=text)
 
 
 def _describe_fault(fault: Fault, focus: Focus, proof: Sequence[StoryLine]) -> Iterator[StoryLine]:

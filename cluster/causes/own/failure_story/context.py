@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from collections import defaultdict
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -26,6 +27,7 @@ from cluster.text.durations import format_duration
 from cluster.text.event_phrases import PREDICATES, RECOVERIES, format_predicate
 from cluster.text.phrases import join_words
 
+BEFORE_RESPONSE: Final = "before it reads the response"
 _KILLING_VERBS = ("crash", "stop", "power", "wipe")  # the restart has its own line, so these need no duration
 _DROPPING_VERBS = (*PARTITION_VERBS, "loss")
 _TWO_SIDES = re.compile(r"\w+\s([n\d,]+)\s\|\s([n\d,]+)")
@@ -70,7 +72,7 @@ class Context:
             case events.ProcessChanged(state="down"):
                 self.roles.leaders.pop(event.node, None)
                 self._add_disk_exit(event)
-            case events.UnexpectedExit() if event.process in before.nodes:
+            case events.UnexpectedExit() if event.process in before.nodes and not self._is_normal_exit(event):
                 self._add_exit(event.at_us, event.process, describe_exit(event.process, event))
             case events.ProcessChanged(state="starting" | "up") if event.node in self._stopped_by:
                 self._add_recovery(event, before.nodes[event.node].process)
@@ -80,6 +82,9 @@ class Context:
                 self.faults.append(
                     Fault(StoryLine(event.at_us, "fault", (), f"command: {event.text}"), "", event.at_us)
                 )
+
+    def _is_normal_exit(self, exit: events.UnexpectedExit) -> bool:
+        return exit.exit_code == 0 and any(each.is_driver for each in self.view.servers if each.node == exit.process)
 
     def _add_exit(self, at_us: Micros, node: NodeId, text: str) -> None:
         if (earlier := self._stopped_by.get(node)) and earlier.verb == EXIT:  # this is the same exit, with its details
@@ -137,10 +142,12 @@ class Context:
             text += ", and fails"
         stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-response") else ()
         crashes = [crash for node in stopped for crash in self._crashes[began.at_us, node]]
+        request = None
         # Several crashes can wait for one server, and then all strike at once.
         for crash in {each.node: each for each in crashes if each.point or each.request}.values():
             if crash.request in self._requests:  # the previous line shows it
-                text += "" if verb == "lose-response" else " before it reads the response"
+                request = self._requests[crash.request]
+                text += "" if verb == "lose-response" else f" {BEFORE_RESPONSE}"
             elif crash.point:
                 text += f" {crash.point}" if len(nodes) == 1 else f", {crash.node} {crash.point}"
         damaging = {name for each in self.view.servers if each.node in began.targets for name in each.damaging_actions}
@@ -159,6 +166,7 @@ class Context:
                 and (verb not in _DROPPING_VERBS or self._may_have_dropped(began.id)),
                 is_damaging=verb == "wipe" or (verb == "action" and arguments[0] in damaging),
                 crashes=crashes,
+                request=request,
             )
         )
         for node in began.targets:

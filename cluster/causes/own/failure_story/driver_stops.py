@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.records import StoryRecords
-from cluster.causes.own.failure_story.requests import find_id, is_write
+from cluster.causes.own.failure_story.request_ids import find_id
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.traffic import DriverStopped, RequestRecord
@@ -78,7 +78,7 @@ class _LastWork(NamedTuple):
     @property
     def may_be_unfinished(self) -> bool:
         """Even after an answered write, a driver may have a step left that no request shows, such as a file's."""
-        return not self.requests or any(map(is_write, self.requests))
+        return not self.requests or any(each.may_write for each in self.requests)
 
 
 def suspect_stops(records: StoryRecords, check: str) -> StopSuspicion | None:

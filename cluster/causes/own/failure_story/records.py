@@ -45,6 +45,8 @@ class StoryRecords:
         self.driver_stops: list[traffic.DriverStopped] = []
         self.requests: dict[int, traffic.RequestRecord] = {}
         self.lacks_requests = False  # because of a rate or size limit
+        self.has_undecoded_traffic = False
+        self.has_pushed_data = False
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
         self.state_violations: dict[str, StateViolated] = {}
         self.result = traffic.RunChecked(0)
@@ -103,6 +105,8 @@ class StoryRecords:
 
     def _add_requests(self, event: traffic.RequestsLogged) -> None:
         self.requests.update((record.id, record) for record in event.records)
+        self.has_undecoded_traffic |= bool(event.undecoded)
+        self.has_pushed_data |= bool(event.pushed)
         self.lacks_requests |= bool(event.skipped) or len(self.requests) > _RECORDS_MAX
         if len(self.requests) > _RECORDS_MAX:
             self.requests = dict(list(self.requests.items())[_RECORDS_MAX // 2 :])

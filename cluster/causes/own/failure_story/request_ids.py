@@ -5,18 +5,46 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from cluster.telemetry.traffic import RequestRecord
 
 LONG_ID: Final = re.compile(r"\b(?=\d*[a-f-])[0-9a-f]{8}[0-9a-f-]{12,}\b")  # a UUID or a hash
-SAME_SHAPE_MAX: Final = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`
+_SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`
 _ID_CHARS_MIN = 3  # a shorter number in a result is usually a count, as in `INSERT 0 1`
 _WORD = re.compile(r"\w+(?:[-.:@]\w+)*")
 # "The balance is 120" and "ran 2 times" state quantities. The parentheses are faultline's own additions.
 _NOT_AN_ID = re.compile(
     r"\b(?:is|are|was|were|to|of|has|have|by|but|than|not|only|got)\s-?[\d.]+\b|\b\d+\stimes|\s\(.*\)$"
 )
+
+
+class Trail(NamedTuple):
+    """The requests about one ID, which is "" if there is none.
+
+    Attributes:
+        named: Those that contain the ID.
+        related: Those, the ones that use another name for it such as a job's UUID, and the commits of them all.
+    """
+
+    id: str
+    named: list[RequestRecord]
+    related: list[RequestRecord]
+
+
+def find_trail(evidence: str, requests: Sequence[RequestRecord]) -> Trail:
+    word, telling = find_id(evidence, requests)
+    related = set(telling)
+    aliases = {alias for each in telling for alias in LONG_ID.findall(f"{each.text} {each.result}")}
+    similar = list_similar_ids(word, telling[0], requests)[:_SAME_SHAPE_MAX] if telling else []
+    for alias in aliases:
+        found = [each for each in requests if alias in each.text or alias in each.result]
+        # A worker's own name is a UUID too, but it is in many requests, or in those about other IDs.
+        is_common = max(Counter(each.shape for each in found).values()) > _SAME_SHAPE_MAX
+        if not is_common and not any(contains_id(each, other) for each in found for other in similar):
+            related.update(found)
+    commits = {each.settled_by for each in related}
+    return Trail(word, telling, [each for each in requests if each.id in commits or each in related])
 
 
 def find_id(evidence: str, requests: Sequence[RequestRecord]) -> tuple[str, list[RequestRecord]]:
@@ -31,7 +59,7 @@ def find_id(evidence: str, requests: Sequence[RequestRecord]) -> tuple[str, list
         found = []
         for shape, group in by_shape.items():
             # A plain word in most requests of its shape is the name of a field, such as "order".
-            limit = SAME_SHAPE_MAX if _has_digit(word) else totals[shape] // 3
+            limit = _SAME_SHAPE_MAX if _has_digit(word) else totals[shape] // 3
             if len(group) <= limit:
                 found += group
         if found:

@@ -6,11 +6,14 @@ import re
 from typing import Final
 
 from cluster.causes.own.failure_story.request_ids import LONG_ID, find_word, has_id
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.traffic import RequestRecord
 from cluster.text.durations import format_duration
 
 SLOW_US: Final[Micros] = SECOND  # such a response has waited for something, as for a row's lock
+# With the programs' names, a text and a result fill two rows of 80 columns.
+_TEXT_CHARS_MAX = 90
+_RESULT_CHARS_MAX = 50
 _LABEL_CHARS_MAX = 30
 _HASH_CHARS = 6  # enough to tell tokens apart
 _COLUMNS = re.compile(r"(?i)^select\s.*?\sfrom\b")
@@ -25,6 +28,23 @@ def label_request(request: RequestRecord, followed_id: str) -> str:
     if has_id(request.text, followed_id) and not has_id(label, followed_id):
         return f"{label} {followed_id}"
     return label
+
+
+def describe_exchange(request: RequestRecord, followed_id: str, *, shows_duration: bool) -> str:
+    """Return a text such as `BLPOP jobs 0 → [jobs, J7] after 1.2 s`."""
+    text = abridge(request.text, _TEXT_CHARS_MAX, followed_id)
+    if not request.result:
+        return f"{text} → no response" if request.loss else text
+    if request.result == request.text:  # PostgreSQL's response to COMMIT
+        text += " → done"
+    else:
+        text += f" → {abridge(request.result, _RESULT_CHARS_MAX, followed_id)}"
+    duration_us = request.ended_us - request.sent_us
+    if shows_duration and duration_us >= MS:
+        text += f" after {format_duration(duration_us)}"
+    if request.loss == "connection":  # as after a timeout
+        text += ", never read"
+    return text
 
 
 def describe_fate(request: RequestRecord) -> str:

@@ -23,7 +23,7 @@ from typing import Final
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.reachability import BlockedPeers
-from cluster.telemetry.traffic import CrashObserved
+from cluster.telemetry.traffic import CrashObserved, RequestRecord
 
 EXIT: Final = "exit"  # the verb of an exit that no fault has caused directly
 PARTITION_VERBS: Final = ("cut", "isolate", "reject", "refuse", "blackhole")
@@ -40,6 +40,7 @@ class Fault:
         names_leader: Whether its line says that it struck the leader.
         is_damaging: Whether it is a wipe, or an action that is declared to damage data.
         crashes: Its crash points and lost changes.
+        request: The request of an application at which it struck.
         is_shaped, blocked: Whether its line only quotes its command, such as `partition ring`, and then its cuts.
         repairs, first_states: The lines in which each node runs again, and first reports its state after that.
     """
@@ -56,6 +57,7 @@ class Fault:
     repairs: dict[NodeId, StoryLine] = field(default_factory=dict)
     first_states: list[StoryLine] = field(default_factory=list)
     blocked: BlockedPeers = field(default_factory=dict)
+    request: RequestRecord | None = None
 
     def has_destroyed(self, since_us: Micros) -> bool:
         """Return whether it is known to have destroyed data that was written at that time or later."""
@@ -142,6 +144,7 @@ class Focus:
             return Rating.INTERRUPTING if has_point or has_restarted else Rating.DIRECT
         # Damage to older data, such as a torn record, can stay unnoticed for any time.
         is_near = is_direct and (distance_us < _AFTERMATH_US or fault.has_destroyed(0))
+        is_near |= fault.request is not None and fault.request.access != "read"  # and so can a half-done update
         is_within = is_lasting and fault.ended_us >= self._began_us
         return Rating.INDIRECT if is_timely or is_near or is_within else Rating.UNLIKELY
 

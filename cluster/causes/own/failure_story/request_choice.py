@@ -1,0 +1,116 @@
+"""Chooses the faults and the few requests that explain an application's failed check.
+
+The clues are the requests with the ID that the check has printed (`request_ids`), those around a fault
+(`request_context`), and overlapping updates (`request_races`).
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from enum import IntEnum, auto
+from typing import Final
+
+from cluster.causes.own.failure_story.request_context import list_around, list_lockout, list_takeover
+from cluster.causes.own.failure_story.request_ids import Trail
+from cluster.causes.own.failure_story.request_races import Race, list_races
+from cluster.causes.own.failure_story.suspects import Fault
+from cluster.core.types import MS, Micros
+from cluster.telemetry.traffic import RequestRecord
+
+REQUESTS_MAX: Final = 8  # most take two rows, and the story must fit on a screen
+_NAMED_MAX = 6  # leaves room for the requests around a fault
+_SEQUELS_MAX = 2
+_HANDLING_US: Micros = 250 * MS  # a program that has just sent or received an ID is probably still working on it
+
+
+class Link(IntEnum):
+    """How the requests connect a fault with the failure, the closest first."""
+
+    STRUCK_TRAIL = auto()  # it struck a request about the ID
+    STRUCK_HANDLER = auto()  # it struck a program that was working on the ID
+    LEFT_MARK = auto()  # it opened a race, or the write that it struck never succeeded again
+    STRUCK_WRITE = auto()
+    NONE = auto()
+
+
+class RequestChoice:
+    """`requests` are in the order in which they were sent. `named` has the most telling ones with the ID."""
+
+    def __init__(self, requests: Sequence[RequestRecord], trail: Trail) -> None:
+        self._requests = requests
+        self._trail = trail
+        self.named = _select_named(trail.named)
+        self._races = list_races(requests)
+        if trail.named:
+            self._races = [race for race in self._races if any(each in trail.named for each in race.requests)]
+
+    def rate(self, fault: Fault) -> Link:
+        struck = fault.request
+        # A pause loses nothing, so it is no likelier at one of the ID's requests than between them.
+        if struck in self._trail.related and fault.verb != "pause":
+            return Link.STRUCK_TRAIL
+        if self._has_struck_handler(fault):
+            return Link.STRUCK_HANDLER
+        if list_lockout(self._requests, fault) or any(_has_opened(fault, race) for race in self._races):
+            return Link.LEFT_MARK
+        if struck and struck.access != "read":
+            return Link.STRUCK_WRITE
+        return Link.NONE
+
+    def _has_struck_handler(self, fault: Fault) -> bool:
+        if fault.request in self._trail.related:
+            return True
+        for request in self._trail.related:
+            is_handling = request.ended_us <= fault.line.at_us <= request.ended_us + _HANDLING_US
+            if is_handling and request.source in fault.line.nodes:
+                return True
+            if request.loss and request.sent_us <= fault.line.at_us <= request.ended_us:
+                return True
+        return False
+
+    def is_interrupted_by(self, fault: Fault) -> bool:
+        """Return whether the fault began between two of the `named` requests."""
+        return bool(self.named) and self.named[0].sent_us <= fault.line.at_us < self.named[-1].sent_us
+
+    def find_race(self, faults: Sequence[Fault]) -> Race | None:
+        """Return the first race that the likeliest fault has opened or, without faults, the first of all."""
+        for race in self._races:
+            if not faults or _has_opened(faults[0], race):
+                return race
+        return None
+
+    def choose(self, faults: Sequence[Fault]) -> list[RequestRecord]:
+        """Return the requests to show beside `faults`, of which the likeliest is first."""
+        chosen = {fault.request for fault in faults if fault.request}
+        race = self.find_race(faults)
+        chosen.update(race.requests if race else self.named)
+        for fault in faults[:1]:
+            chosen.update(list_takeover(self._requests, fault))
+            chosen.update(list_lockout(self._requests, fault)[:1])
+            for request in self._list_extras(fault):
+                if len(chosen) < REQUESTS_MAX:
+                    chosen.add(request)
+        return sorted(chosen, key=lambda each: each.id)
+
+    def _list_extras(self, fault: Fault) -> list[RequestRecord]:
+        writes = [each for each in self._trail.related if each.may_write and each not in self._trail.named]
+        sequels = [each for each in writes if each.sent_us > fault.line.at_us][:_SEQUELS_MAX]
+        if self.is_interrupted_by(fault) or self.rate(fault) is Link.STRUCK_TRAIL:
+            return sequels  # the requests with the ID already show what the fault did
+        return [*sequels, *list_around(self._requests, fault)]
+
+
+def _select_named(named: Sequence[RequestRecord]) -> list[RequestRecord]:
+    # A read after the last write only shows the damage again.
+    last_us = max((max(each.sent_us, each.ended_us) for each in named if each.may_write), default=sys.maxsize)
+    timely = [each for each in named if each.sent_us <= last_us]
+    # Writes say more than reads. A call hides what it does, and a refused attempt has done nothing.
+    timely.sort(key=lambda each: (not each.may_write, each.access == "call", each.is_error))
+    return sorted(timely[:_NAMED_MAX], key=lambda each: each.id)
+
+
+def _has_opened(fault: Fault, race: Race) -> bool:
+    """Return whether the fault came between the read and the write of the update that ended last."""
+    read, write = race.second
+    return write.source in fault.line.nodes and read.sent_us <= fault.line.at_us <= write.sent_us
