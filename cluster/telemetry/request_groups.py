@@ -45,15 +45,16 @@ class RequestGroups(msgspec.Struct, frozen=True):
 
 def with_requests(known: RequestGroups, event: RequestsLogged, tables: Mapping[NodeId, str]) -> RequestGroups:
     groups, strikes = dict(known.groups), dict(known.strikes)
+    revised = set(event.revised)
     for record in event.records:
         caller = tables.get(record.source, record.source)
         key = f"{caller} {tables.get(record.target)} {record.shape}"
         group = groups.get(key) or RequestGroup(caller, record)
         if record.id >= group.newest.id:
             group = replace(group, newest=record)
-        if group.last_ended and group.last_ended.id == record.id:  # the result of a lost response
+        if group.last_ended and group.last_ended.id == record.id:  # its fate, or the result of a lost response
             group = replace(group, last_ended=record)
-        elif record.ended_us:
+        elif record.ended_us and record.id not in revised:
             errors, losses = group.errors + record.is_error, group.losses + bool(record.loss)
             group = replace(group, last_ended=record, count=group.count + 1, errors=errors, losses=losses)
         groups[key] = group

@@ -240,7 +240,7 @@ RequestLoss = Literal["", "response", "connection"]
 # What a request does to the server's data. Records before 0.10.0 have "".
 #     read, write  It only reads, or it changes data if it succeeds.
 #     call         It runs code that may write, such as a Lua script or `SELECT fetch_job()`.
-#     control      It only begins, marks or ends a transaction, as `BEGIN`, `SAVEPOINT`, `COMMIT`, `WATCH` and `EXEC` do.
+#     control      It only begins, marks or ends a transaction, as `BEGIN`, `SAVEPOINT`, `WATCH` and `EXEC` do.
 RequestAccess = Literal["", "read", "write", "call", "control"]
 # What became of a write or call to a database. Other requests, and records before 0.10.0, have "".
 #     open         It has not been answered, or its transaction has not ended.
@@ -262,7 +262,8 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         ended_us: When the response reached the caller's machine or was lost, or 0.
         subject: Its table, or else its first key or its path without IDs: `account`, `lock:?`. It can be "".
         item: Which one of the subject, if the request says so: `id = 7`, `lock:7`.
-        transaction: The `id` of the first request of its transaction, or 0 if it commits by itself.
+        transaction: The `id` of the first request of its transaction, or 0 if it commits by itself. In a
+            pipeline, only the response shows it.
         settled_by, settled_us: The `id` of the request that decided its `fate`, such as a `COMMIT`, and when; or 0.
         is_text_whole, is_result_whole: Whether no value in it was cut, masked, binary or left out.
     """
@@ -300,6 +301,7 @@ class RequestsLogged(msgspec.Struct, frozen=True, array_like=True, tag="requests
         skipped: How many records a rate or size limit has left out.
         undecoded: How many more connections have carried data that cannot be decoded, such as TLS.
         pushed: How many more connections have received data without a request, such as a published message.
+        revised: The IDs of the records whose end an earlier event has reported. They add a fate or a late result.
     """
 
     at_us: Micros
@@ -307,6 +309,7 @@ class RequestsLogged(msgspec.Struct, frozen=True, array_like=True, tag="requests
     skipped: int = 0
     undecoded: int = 0
     pushed: int = 0
+    revised: tuple[int, ...] = ()
 
 
 class StderrLogged(msgspec.Struct, frozen=True, array_like=True, tag="stderr"):

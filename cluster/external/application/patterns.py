@@ -33,16 +33,17 @@ class Write(NamedTuple):
 
     shapes: tuple[str, ...]
     sent: tuple[str, ...]
+    old_shapes: tuple[str, ...]  # `shapes`, as old repros know them
 
     @classmethod
-    def build(cls, shapes: Sequence[str], previous: Write | None = None) -> Write:
+    def build(cls, shapes: Sequence[str], previous: Write | None = None, old_shapes: Sequence[str] = ()) -> Write:
         """`previous` is the write before this one on the same connection."""
-        sent = tuple(dict.fromkeys(shapes))
-        if sent[-1].startswith("EXEC"):  # its shape lists the commands of its transaction
-            return cls(sent[-1:], sent)
-        if previous and sent[0].upper().rstrip(";") in _COMMITS:
-            return cls((previous.shapes[-1], *sent), sent)
-        return cls(sent, sent)
+        previous = previous or cls((), (), ())
+        return cls(
+            shapes=_choose_names(shapes, previous.shapes),
+            sent=tuple(dict.fromkeys(shapes)),
+            old_shapes=_choose_names(old_shapes or shapes, previous.old_shapes),
+        )
 
     @property
     def label(self) -> str:
@@ -80,7 +81,7 @@ class Pattern(NamedTuple):
 
     def matches_in_old_repro(self, write: Write) -> bool:
         """Match as in the repros up to format 12, whose faults must strike the same requests again."""
-        text = "; ".join(write.shapes)
+        text = "; ".join(write.old_shapes)
         return self._occurs_in(text) and not _HEALTH_CHECK_OF_OLD_REPROS.fullmatch(text)
 
     def _occurs_in(self, text: str) -> bool:
@@ -103,6 +104,15 @@ class Pattern(NamedTuple):
                 if wanted in folded:
                     return word
         return ""
+
+
+def _choose_names(shapes: Sequence[str], previous: Sequence[str]) -> tuple[str, ...]:
+    sent = tuple(dict.fromkeys(shapes))
+    if sent[-1].startswith("EXEC"):  # its shape lists the commands of its transaction
+        return sent[-1:]
+    if previous and sent[0].upper().rstrip(";") in _COMMITS:
+        return (previous[-1], *sent)
+    return sent
 
 
 @lru_cache(maxsize=1_024)

@@ -10,15 +10,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from cluster.core.types import Micros
 from cluster.external.application.kinds import Attempt, Route
 from cluster.external.application.patterns import Write
+from cluster.external.application.records import ConnectionRecords, RecordQueue
 from cluster.external.application.work import WorkTally
 from cluster.net.decoding.connection import ConnectionDecoder
 from cluster.net.decoding.model import Request, RequestEvent
-from cluster.telemetry.traffic import REQUESTS_PER_EVENT_MAX, RequestLoss, RequestRecord, RequestsLogged
+from cluster.telemetry.traffic import ALL_CLIENTS, RequestLoss, RequestsLogged
 
 
 class Interception(NamedTuple):
@@ -40,12 +39,8 @@ class Exchange:
 
     request: Request
     attempt: Attempt
-    record: RequestRecord | None
+    id: int  # of its record, or 0
     interception: Interception | None = None
-
-    @property
-    def id(self) -> int:
-        return self.record.id if self.record else 0
 
 
 # Receives a write and its requests, before the server can respond to them.
@@ -57,12 +52,10 @@ class RequestLog:
 
     def __init__(self, tally: WorkTally, *, is_recording: bool, keeps_values: bool, passwords: Sequence[str]) -> None:
         self.tally = tally
-        self._is_recording = is_recording
+        self.queue = RecordQueue(is_recording=is_recording)
         self._keeps_values = keeps_values
         self._passwords = passwords
         self._connection_ids = itertools.count(1)
-        self.request_ids = itertools.count(1)
-        self._changed: dict[int, RequestRecord] = {}
 
     def open(self, route: Route, on_write: WriteHandler) -> RequestReader:
         """Follow a new connection."""
@@ -75,15 +68,8 @@ class RequestLog:
         decoder.give_up()
         return RequestReader(self, decoder, 0, route, on_write=lambda *_: None)
 
-    def add(self, record: RequestRecord) -> None:
-        if self._is_recording:
-            self._changed[record.id] = record
-
     def take(self, now_us: Micros) -> list[RequestsLogged]:
-        records = tuple(self._changed.values())
-        self._changed = {}
-        starts = range(0, len(records), REQUESTS_PER_EVENT_MAX)
-        return [RequestsLogged(now_us, records[start : start + REQUESTS_PER_EVENT_MAX]) for start in starts]
+        return self.queue.take(now_us)
 
 
 class RequestReader:
@@ -92,16 +78,18 @@ class RequestReader:
     def __init__(
         self, log: RequestLog, decoder: ConnectionDecoder, connection: int, route: Route, on_write: WriteHandler
     ) -> None:
-        self._log = log
+        self._queue = log.queue
         self._tally = log.tally
         self._decoder = decoder
-        self._connection = connection
+        self._records = ConnectionRecords(log.queue, connection, route)
         self._route = route
         self._on_write = on_write
         self._pending: dict[int, Exchange] = {}  # by their numbers on the connection
         self._last_write: Write | None = None
         self._has_sent_last = False
         self._loss: RequestLoss = ""
+        self._is_counted_as_undecoded = False
+        self._is_counted_as_pushed = False
 
     def read_sent(self, data: bytes, now_us: Micros) -> None:
         self._has_sent_last = True
@@ -111,21 +99,18 @@ class RequestReader:
             if not event.request.is_routine:
                 exchanges.append(exchange)
         if exchanges:
-            self._last_write = Write.build([each.request.shape for each in exchanges], self._last_write)
+            shapes = [each.request.shape for each in exchanges]
+            old_shapes = [each.request.old_shape or each.request.shape for each in exchanges]
+            self._last_write = Write.build(shapes, self._last_write, old_shapes)
             self._on_write(self._last_write, exchanges)
-        if self._decoder.is_opaque:
-            self._forget_pending()
+        self._end_reading(data, now_us)
 
     def _begin(self, request: Request, now_us: Micros) -> Exchange:
-        route = self._route
-        record = None
+        record_id = 0
         if not request.is_routine:
-            number = next(self._log.request_ids)
-            record = RequestRecord(
-                number, self._connection, route.source, route.target, request.text, request.shape, now_us
-            )
-            self._log.add(record)
-        exchange = Exchange(request, self._tally.begin(route, request, now_us), record)
+            is_in_transaction = not self._pending and self._decoder.is_in_transaction
+            record_id = self._records.begin(request, now_us, is_in_transaction=is_in_transaction)
+        exchange = Exchange(request, self._tally.begin(self._route, request, now_us), record_id)
         self._pending[request.number] = exchange
         return exchange
 
@@ -138,14 +123,32 @@ class RequestReader:
             self._loss = "response"
         for event in events:
             self._handle_response(event, now_us)
-        if self._decoder.is_opaque:
-            self._forget_pending()
+        self._records.settle(self._decoder.take_settlements(), now_us)
+        self._end_reading(data, now_us)
         if not data:
             self._count_unanswered(now_us)
         elif self._has_sent_last and not any(event.outcome for event in events):
             self._tally.count_reply(self._route, "undecoded" if self._decoder.is_opaque else "handshake", now_us)
         self._has_sent_last = False
         return not is_lost
+
+    def _end_reading(self, data: bytes, now_us: Micros) -> None:
+        if self._decoder.is_opaque:
+            self._forget_pending()
+            self._records.give_up(now_us)
+        elif self._loss:
+            self._records.settle_rest(self._decoder.predict_end(), now_us)
+        # Before and after the work, the outside callers are the setup steps and the checks.
+        if data and (self._tally.is_counting or self._route.source != ALL_CLIENTS):
+            self._count_gaps()
+
+    def _count_gaps(self) -> None:
+        if self._decoder.is_opaque and not self._is_counted_as_undecoded:
+            self._is_counted_as_undecoded = True
+            self._queue.undecoded += 1
+        if self._decoder.has_pushed and not self._is_counted_as_pushed:
+            self._is_counted_as_pushed = True
+            self._queue.pushed += 1
 
     def _intercept(self, events: Sequence[RequestEvent]) -> bool:
         """Begin the faults that have waited for these events. Return whether the response is lost."""
@@ -166,7 +169,7 @@ class RequestReader:
         exchange = self._pending[event.request.number]
         self._tally.respond(exchange.attempt, event, now_us)
         if event.kind == "answered" or self._loss:
-            self._record_end(exchange, now_us, event.result, is_error=event.is_error)
+            self._records.answer(event, self._loss, now_us)
         if event.kind == "answered":
             del self._pending[event.request.number]
 
@@ -180,8 +183,9 @@ class RequestReader:
         self.stop_sending(now_us)
         if not self._loss:
             self._loss = "connection"
-            for exchange in self._pending.values():
-                self._record_end(exchange, now_us, "", is_error=False)
+            for number in self._pending:
+                self._records.lose(number, now_us)
+            self._records.settle_rest(self._decoder.predict_end(), now_us)
 
     def fail(self, now_us: Micros) -> None:
         """Like `close`, for a connection that was reset or has timed out."""
@@ -199,7 +203,3 @@ class RequestReader:
         for exchange in self._pending.values():
             self._tally.forget(exchange.attempt)
         self._pending.clear()
-
-    def _record_end(self, exchange: Exchange, now_us: Micros, result: str, *, is_error: bool) -> None:
-        if exchange.record:
-            self._log.add(replace(exchange.record, ended_us=now_us, result=result, is_error=is_error, loss=self._loss))

@@ -110,11 +110,12 @@ class RequestTap:
                 if record.id in self._admitted or (is_new and (has_struck or self._admit(record))):
                     records.append(record)
                     self._admitted[record.id] = None
-                    if record.ended_us and not record.loss:  # the result of a lost response can come later
+                    # A fate, or the result of a lost response, can come later.
+                    if record.ended_us and not record.loss and record.fate != "open":
                         del self._admitted[record.id]
                 else:
                     skipped += is_new
-            if records or skipped:
+            if records or skipped or event.undecoded or event.pushed:
                 self._send(control.Telemetry(replace(event, records=tuple(records), skipped=skipped)))
 
     def _admit(self, record: RequestRecord) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.net.decoding.http import REQUEST_LINE, HttpDecoder
-from cluster.net.decoding.model import Reporter, RequestEvent
+from cluster.net.decoding.model import Reporter, RequestEvent, Settlement
 from cluster.net.decoding.postgres import PostgresDecoder
 from cluster.net.decoding.redis import FIRST_INLINE_COMMAND, RedisDecoder
 from cluster.net.decoding.stream import Reading, Stream
@@ -22,14 +22,35 @@ class ConnectionDecoder:
         self._reporter = Reporter(keeps_values, passwords)
         self._client, self._server = Stream(), Stream()
         self._readers = {self._client: self._read_client()}
+        self._database: PostgresDecoder | RedisDecoder | None = None
 
     @property
     def is_opaque(self) -> bool:
         return not self._readers
 
+    @property
+    def has_pushed(self) -> bool:
+        """Whether the server has sent a notification or a published message, which no event shows."""
+        return self._reporter.has_pushed
+
+    @property
+    def is_in_transaction(self) -> bool:
+        """Whether the responses so far have left a transaction open."""
+        return self._database is not None and self._database.fates.transaction.has_begun
+
+    def take_settlements(self) -> list[Settlement]:
+        """Return the fates that the latest `feed_server` has decided."""
+        settlements, self._reporter.settlements = self._reporter.settlements, []
+        return settlements
+
+    def predict_end(self) -> list[Settlement]:
+        """Return the remaining fates if the connection ends now. A write that is not among them is in doubt."""
+        return self._database.predict_end() if self._database else []
+
     def give_up(self) -> None:
         """Make the connection opaque."""
         self._readers.clear()
+        self._database = None
         self._client.buffer.clear()
         self._server.buffer.clear()
 
@@ -39,6 +60,7 @@ class ConnectionDecoder:
     def feed_server(self, data: bytes) -> list[RequestEvent]:
         """Decode the server's data. Empty `data` ends the stream, which is how some HTTP responses end."""
         self._server.is_closed = not data
+        self._reporter.settlements.clear()
         return self._feed(self._server, data)
 
     def _feed(self, stream: Stream, data: bytes) -> list[RequestEvent]:
@@ -57,11 +79,11 @@ class ConnectionDecoder:
         line = (yield from self._client.peek_line()) if first.isalpha() else b""
         decoder: PostgresDecoder | HttpDecoder | RedisDecoder
         if first == b"\0":
-            decoder = PostgresDecoder(self._reporter)
+            decoder = self._database = PostgresDecoder(self._reporter)
         elif REQUEST_LINE.match(line):
             decoder = HttpDecoder(self._reporter)
         elif first == b"*" or FIRST_INLINE_COMMAND.match(line):
-            decoder = RedisDecoder(self._reporter)
+            decoder = self._database = RedisDecoder(self._reporter)
         else:
             return
         self._readers[self._server] = decoder.read_server(self._server)

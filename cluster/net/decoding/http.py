@@ -7,15 +7,18 @@ from collections import deque
 from itertools import pairwise
 from typing import Final
 
-from cluster.net.decoding.model import Outcome, Reporter, Request, check_backlog
+from cluster.net.decoding.model import Description, Outcome, Reporter, Request, check_backlog
 from cluster.net.decoding.stream import KEPT_BYTES_MAX, Reading, Stream
-from cluster.net.decoding.values import format_value, is_secret_name, remove_ids
+from cluster.net.decoding.values import format_value, is_secret_name, is_whole, remove_ids
 from cluster.server_file.passwords import MASK
 
 REQUEST_LINE: Final = re.compile(rb"([A-Z-]{3,20}) (\S+) HTTP/1\.[01]\r?$")
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})\b(.*)")
 _KEPT_HEADERS = (b"content-length", b"content-type", b"transfer-encoding", b"idempotency-key", b"x-idempotency-key")
-_SHOWN_TYPE = re.compile(rb"(?i)json|urlencoded|text/plain|^$")  # in HTML, XML and multipart, secrets are not found
+# In HTML, XML and multipart, secrets are not found.
+_SHOWN_TYPE = re.compile(rb"(?i)json|urlencoded|text/plain|msgpack|octet-stream|^$")
+_LEFT_OUT = "…"
+_SAFE_METHODS = (b"GET", b"HEAD", b"OPTIONS", b"TRACE")
 # The plain words also name real resources, as in `/jobs/ready`, so they count only after the usual prefixes.
 _HEALTH_CHECK = re.compile(
     r"""(?x) (?:GET|HEAD) \s (?:
@@ -45,20 +48,30 @@ class HttpDecoder:
             self._unreported = start[1], start[2], headers
             self._report_request((yield from _read_body(stream, headers)) or b"")
 
-    def _report_request(self, body: bytes) -> None:
+    def _report_request(self, body: bytes | None) -> None:
         if self._unreported is None:
             return
         (method, target, headers), self._unreported = self._unreported, None
         url = _format_url(target)
         words = [method.decode(), url, _format_body(body, headers, url)]
         words += (f"(idempotency key {format_value(key)})" for name, key in headers.items() if b"idempotency" in name)
-        shape = f"{words[0]} {remove_ids(url.partition('?')[0])}"
+        path = url.partition("?")[0]
+        subject = remove_ids(path)
+        shape = f"{words[0]} {subject}"
         check_backlog(self._pending)
         text = " ".join(filter(None, words))
         is_routine = bool(_HEALTH_CHECK.fullmatch(shape))
         may_be_long_poll = method == b"GET" and not is_routine
+        description = Description(
+            text,
+            shape,
+            access="read" if method in _SAFE_METHODS else "write",
+            subject=subject,
+            item=path if path != subject else "",  # without an ID, it may be a collection
+            is_whole=is_whole(text),
+        )
         request = self._reporter.report_request(
-            text, shape, is_routine=is_routine, blocks="maybe" if may_be_long_poll else "no"
+            description, is_routine=is_routine, blocks="maybe" if may_be_long_poll else "no", is_to_database=False
         )
         self._pending.append((request, method))
 
@@ -69,7 +82,7 @@ class HttpDecoder:
                 yield from _read_headers(stream)
                 continue
             if not self._pending:
-                self._report_request(b"")  # a server can reject a request without waiting for its body
+                self._report_request(None)  # a server can reject a request without waiting for its body
             request, method = self._pending.popleft()
             outcome = _classify_status(status)
             self._reporter.begin_response(request, str(status), outcome)
@@ -79,7 +92,10 @@ class HttpDecoder:
             body = (yield from _read_body(stream, headers)) if has_body else b""
             if body is None:
                 body = yield from stream.read_until_closed()
-            result = f"{status} {_format_body(body, headers, request.shape) or format_value(start[2])}"
+            shown = _format_body(body, headers, request.shape)
+            if shown in ("", _LEFT_OUT):
+                shown = f"{format_value(start[2])} {shown}".strip()
+            result = f"{status} {shown}"
             if outcome == "ok" and (status == 204 or body.strip() in _EMPTY_BODIES):
                 outcome = "empty"
             self._reporter.end_response(request, result, str(status), outcome)
@@ -127,9 +143,11 @@ def _format_url(target: bytes) -> str:
     return "/".join(segments) + format_value(mark + query)
 
 
-def _format_body(body: bytes, headers: _Headers, url: str) -> str:
-    if not body or not _SHOWN_TYPE.search(headers.get(b"content-type", b"")):
+def _format_body(body: bytes | None, headers: _Headers, url: str) -> str:
+    if body == b"":
         return ""
+    if body is None or not _SHOWN_TYPE.search(headers.get(b"content-type", b"")):
+        return _LEFT_OUT
     # A body without field names can be a bare token or password, and then only the URL shows it.
     has_fields = re.match(rb"[\s\[]*\{|[\w%.\[\]-]+=[^=\s]", body)
     is_bare_secret = not has_fields and (is_secret_name(url) or _LOGIN_PATH.search(url))

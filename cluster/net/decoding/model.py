@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence, Sized
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
 
-from cluster.net.decoding.values import shorten
+from cluster.net.decoding.values import is_whole, shorten
 from cluster.server_file.passwords import mask_passwords
+from cluster.telemetry.traffic import RequestAccess, RequestFate
 from cluster.text.escaping import escape_line
 
 TEXT_CHARS_MAX: Final = 240  # more than a screen shows, so that a search for an ID finds it late in a statement
+_TAIL_CHARS_MAX: Final = 110  # of a text that is too long; its start gets the rest
 PENDING_MAX: Final = 10_000  # bulk loaders pipeline thousands of requests
 
 # How a server has responded:
@@ -26,13 +29,41 @@ Blocking = Literal["no", "maybe", "yes"]
 LOGIN: Final = "login"  # the shape of a login that PostgreSQL has refused
 
 
+class Description(NamedTuple):
+    """What a request's bytes say about it, before the known passwords are masked. See `Request`."""
+
+    text: str
+    shape: str
+    access: RequestAccess
+    subject: str = ""
+    item: str = ""
+    is_whole: bool = True
+    old_shape: str = ""
+
+
 class Request(Struct, frozen=True):
+    """`RequestRecord` explains `access`, `subject`, `item` and when a text is whole."""
+
     number: int  # from 0 on each connection
     text: str
     shape: str
     is_routine: bool  # sets up or tests the connection, as `AUTH`, `PING` and `SELECT 1` do
     is_framing: bool = False  # only begins, fills or ends a transaction, so its success shows no work
     blocks: Blocking = "no"
+    access: RequestAccess = ""
+    subject: str = ""
+    item: str = ""
+    is_whole: bool = False
+    has_fate: bool = False  # it may write to a database, so a `Settlement` follows
+    old_shape: str = ""  # what the patterns of repros up to format 12 expect, if that differs
+
+
+class Settlement(NamedTuple):
+    """The fate of the request `number`, and the number of the request that decided it."""
+
+    number: int
+    fate: RequestFate
+    settled_by: int | None
 
 
 class RequestEvent(Struct, frozen=True):
@@ -43,6 +74,8 @@ class RequestEvent(Struct, frozen=True):
     result: str = ""
     status: str = ""
     outcome: Outcome | None = None
+    is_whole: bool = False  # the result
+    transaction: int | None = None  # once it is answered: the number of its transaction's first request
 
     @property
     def is_error(self) -> bool:
@@ -58,13 +91,38 @@ class Reporter:
         self._sent_count = 0
         self._responding_number = -1
         self.events: list[RequestEvent] = []
+        self.settlements: list[Settlement] = []
+        self.has_pushed = False  # whether the server has sent data that answers no request
 
     def report_request(
-        self, text: str, shape: str, *, is_routine: bool = False, is_framing: bool = False, blocks: Blocking = "no"
+        self,
+        description: Description,
+        *,
+        is_routine: bool = False,
+        is_framing: bool = False,
+        blocks: Blocking = "no",
+        is_to_database: bool = True,
     ) -> Request:
-        shape = self._clean(shape)
-        text = self._clean(text) if self._keeps_values else shape
-        request = Request(self._sent_count, text, shape, is_routine, is_framing, blocks)
+        shape = self._clean(description.shape)
+        text = shape
+        item = ""
+        if self._keeps_values:
+            text = _cut_middle(self._sanitize(description.text))
+            item = self._clean(description.item)
+        request = Request(
+            number=self._sent_count,
+            text=text,
+            shape=shape,
+            is_routine=is_routine,
+            is_framing=is_framing,
+            blocks=blocks,
+            access=description.access,
+            subject=self._clean(description.subject),
+            item=item if item and is_whole(item) else "",  # two masked or cut values would look equal
+            is_whole=description.is_whole and _has_kept_all(text, description.text),
+            has_fate=is_to_database and description.access in ("write", "call"),
+            old_shape=self._clean(description.old_shape),
+        )
         self._sent_count += 1
         self.events.append(RequestEvent("sent", request))
         return request
@@ -74,22 +132,45 @@ class Reporter:
             self._responding_number = request.number
             self.events.append(RequestEvent("responding", request, status, status, outcome))
 
-    def end_response(self, request: Request, result: str, status: str, outcome: Outcome) -> None:
-        self.begin_response(request)
-        self._report_result(request, result, status, outcome)
-
-    def respond_out_of_order(self, request: Request, result: str, status: str, outcome: Outcome) -> None:
-        """Report the whole response to the newest request, although earlier ones may still be waiting."""
+    def begin_response_out_of_order(self, request: Request) -> None:
+        """Begin the response to the newest request, although earlier ones may still be waiting."""
         self.events.append(RequestEvent("responding", request))
-        self._report_result(request, result, status, outcome)
 
-    def _report_result(self, request: Request, result: str, status: str, outcome: Outcome) -> None:
+    def end_response(
+        self, request: Request, result: str, status: str, outcome: Outcome, transaction: int | None = None
+    ) -> None:
+        """Report the end of a response that has begun."""
         status = self._clean(status)
-        result = self._clean(result) if self._keeps_values else status
-        self.events.append(RequestEvent("answered", request, result, status, outcome))
+        shown = self._clean(result) if self._keeps_values else status
+        is_result_whole = is_whole(result) and _has_kept_all(shown, result)
+        self.events.append(RequestEvent("answered", request, shown, status, outcome, is_result_whole, transaction))
+
+    def _sanitize(self, text: str) -> str:
+        return escape_line(mask_passwords(text, self._passwords).strip())
 
     def _clean(self, text: str) -> str:
-        return shorten(escape_line(mask_passwords(text, self._passwords).strip()), TEXT_CHARS_MAX)
+        return text and shorten(self._sanitize(text), TEXT_CHARS_MAX)
+
+
+def _has_kept_all(shown: str, original: str) -> bool:
+    return shown == original or shown == escape_line(original.strip())
+
+
+def _cut_middle(text: str) -> str:
+    """Shorten a request's text. Its ID is usually among its first or last values, or follows its `WHERE`."""
+    if len(text) <= TEXT_CHARS_MAX:
+        return text
+    head_chars = TEXT_CHARS_MAX - _TAIL_CHARS_MAX - len(" … ")
+    tail_start = len(text) - _TAIL_CHARS_MAX
+    where = max(text.rfind(" WHERE "), text.rfind(" where "))
+    if 0 <= where < head_chars:
+        return shorten(text, TEXT_CHARS_MAX)
+    if where >= 0:
+        tail_start = min(tail_start, where)
+    # Cut between words if possible, because a part of one ID can look like another.
+    head = re.sub(r"\w{1,40}$", "", text[:head_chars]).rstrip()
+    tail = re.sub(r"^\w{0,40}[\s,]*", "", text[tail_start:])
+    return shorten(f"{head} … {tail}", TEXT_CHARS_MAX)
 
 
 def check_backlog(pending: Sized) -> None:

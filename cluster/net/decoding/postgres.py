@@ -7,11 +7,13 @@ from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from io import BytesIO
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
-from cluster.net.decoding.model import LOGIN, Outcome, Reporter, Request, check_backlog
-from cluster.net.decoding.postgres_types import convert_to_text
-from cluster.net.decoding.sql import VALUES_MAX, describe_statement
+from cluster.net.decoding.model import LOGIN, Description, Outcome, Reporter, Settlement, check_backlog
+from cluster.net.decoding.postgres_fates import PostgresFates, Progress
+from cluster.net.decoding.postgres_types import convert_to_text, decode_bytea
+from cluster.net.decoding.sql import describe_statement
+from cluster.net.decoding.sql_steps import NAME_BYTES_MAX, Step
 from cluster.net.decoding.stream import Reading, Stream
 from cluster.net.decoding.values import VALUE_CHARS_MAX, format_value, shorten
 from cluster.server_file.passwords import MASK
@@ -21,11 +23,12 @@ _T = TypeVar("_T")
 _Columns = list[tuple[str, int]]  # each name and type
 
 _ENCRYPTION_REQUESTS = (80877103, 80877104)  # SSL and GSS
+_CANCEL_REQUEST = 80877102
 _CLIENT_MESSAGES, _SERVER_MESSAGES = b"BCDEFHPQSXcdfp", b"123ACDEGHIKNRSTVWZcdnstv"
 _OUTCOME_MESSAGES = b"CDEHIs"
 _CONSTRAINT_VIOLATIONS = "23"  # a class of SQLSTATE codes
 _NAMES_MAX = 1024  # of statements, and of portals; pgx, with the largest cache of the usual drivers, prepares 512
-_NAME_BYTES_MAX = 63  # the server ignores the rest
+_TYPES_MAX = 256  # of one statement; enough for the `WHERE` after every column of a wide table
 _COLUMNS_MAX = 6  # of the first row, which is the only one shown
 _ROUTINE = re.compile(r"(?i)(?:set|show|reset|discard|deallocate)\s[^;]*|select\s\?|;")
 _FRAMING = re.compile(r"(?i)(?:begin|start|commit|end|rollback|abort|savepoint|release)\b[^;]*")
@@ -44,16 +47,23 @@ class _Message(BytesIO):
         self.read(len(text) + 1)
         return text
 
+    def read_sql(self) -> tuple[str, bool]:
+        """Return a query, and whether it lacks its end."""
+        is_cut = self.getvalue().find(b"\0", self.tell()) < 0
+        return self.read_string().decode(errors="replace"), is_cut
+
     def read_ints(self, size: int) -> list[int]:
         data = self.read(size * self.read_int(2))
-        return [int.from_bytes(data[at : at + size]) for at in range(0, len(data), size)][:VALUES_MAX]
+        return [int.from_bytes(data[at : at + size]) for at in range(0, len(data), size)][:_TYPES_MAX]
 
     def read_values(self, formats: Sequence[int], types: Sequence[int]) -> list[bytes | None]:
         values: list[bytes | None] = []
         for index in range(self.read_int(2)):
-            if not (header := self.read(4)):
+            if len(header := self.read(4)) < 4:
                 break
             value = None if header == b"\xff\xff\xff\xff" else self.read(int.from_bytes(header))
+            if value is not None and len(value) < int.from_bytes(header):
+                value += "…".encode()
             if value is not None and formats and formats[min(index, len(formats) - 1)]:
                 value = convert_to_text(value, types[index] if index < len(types) else 0)
             values.append(value)
@@ -63,23 +73,25 @@ class _Message(BytesIO):
 @dataclass(slots=True)
 class _Statement:
     sql: str
+    is_cut: bool
     types: list[int]
     columns: _Columns = field(default_factory=list)
 
 
-class _Portal(NamedTuple):
-    text: str
-    shape: str
-    columns: _Columns  # shared with the statement, since drivers ask for them only once
-    formats: list[int]
-
-
 @dataclass(slots=True)
-class _Execution:
-    request: Request
-    columns: _Columns
-    formats: list[int]
+class _Portal:
+    description: Description
+    steps: tuple[Step, ...]
+    columns: _Columns = field(default_factory=list)  # shared with the statement, since drivers ask for them only once
+    formats: list[int] = field(default_factory=list)
+    has_run: bool = False
+
+
+@dataclass(slots=True, kw_only=True)
+class _Execution(Progress):
+    portal: _Portal
     is_simple: bool
+    row_count: int = 0  # in all of its statements
     row: str = ""
     status: str = ""
     result: str = ""
@@ -89,6 +101,7 @@ class _Execution:
 class PostgresDecoder:
     def __init__(self, reporter: Reporter) -> None:
         self._reporter = reporter
+        self.fates = PostgresFates(reporter)
         self._statements: dict[bytes, _Statement] = {}
         self._portals: dict[bytes, _Portal] = {}
         self._pending = deque[_Execution | None]()  # None is a Sync or the login, which ReadyForQuery answers
@@ -97,12 +110,18 @@ class PostgresDecoder:
         self._parsing = deque[_Statement](maxlen=_NAMES_MAX)  # until the server has accepted them
         self._is_logged_in = False
 
+    def predict_end(self) -> list[Settlement]:
+        return self.fates.predict_end(self._pending)
+
     def read_client(self, stream: Stream) -> Reading[None]:
         while True:
             header = _Message((yield from stream.read(8)))
             size, version = header.read_int(4), header.read_int(4)
             if version not in _ENCRYPTION_REQUESTS:
                 break
+        if version == _CANCEL_REQUEST:  # it has no response, and hides no request
+            yield from stream.read(size - 8)
+            yield from stream.peek()
         if version >> 16 != 3:
             return
         self._pending.append(None)
@@ -114,40 +133,56 @@ class PostgresDecoder:
     def _handle_client(self, kind: bytes, message: _Message) -> None:
         match kind:
             case b"Q":
-                text, shape = describe_statement(message.read_string().decode(errors="replace"))
-                self._execute(_Portal(text, shape, [], []), is_simple=True)
+                sql, is_cut = message.read_sql()
+                self._execute(_Portal(*describe_statement(sql, is_cut=is_cut)), is_simple=True)
                 self._pending.append(None)
             case b"P":
-                name, sql = message.read_string(), message.read_string().decode(errors="replace")
-                statement = _Statement(sql, message.read_ints(4))
+                name = message.read_string()
+                statement = _Statement(*message.read_sql(), types=message.read_ints(4))
                 _remember(self._statements, name, statement)
                 self._parsing.append(statement)
             case b"B":
-                portal, statement = message.read_string(), self._find_statement(message.read_string())
-                text, shape = describe_statement(
-                    statement.sql, message.read_values(message.read_ints(2), statement.types)
-                )
-                _remember(self._portals, portal, _Portal(text, shape, statement.columns, message.read_ints(2)))
+                self._bind(message)
+            case b"C":
+                table = self._statements if message.read(1) == b"S" else self._portals
+                table.pop(message.read_string()[:NAME_BYTES_MAX], None)
             case b"D" if message.read(1) == b"S":
                 self._describing.append(self._find_statement(message.read_string()))
             case b"E":
-                cursor = _Portal("FETCH", "FETCH", [], [])  # SQL's DECLARE can also create a portal
-                self._execute(self._portals.get(message.read_string()[:_NAME_BYTES_MAX], cursor), is_simple=False)
+                portal = self._portals.get(message.read_string()[:NAME_BYTES_MAX])
+                # SQL's DECLARE can also create a portal.
+                self._execute(portal or _Portal(*describe_statement("FETCH")), is_simple=False)
             case b"S" | b"F":  # the server also ends a function call with ReadyForQuery
                 self._pending.append(None)
 
     def _find_statement(self, name: bytes) -> _Statement:
         # SQL's PREPARE can also create a statement.
-        return self._statements.get(name[:_NAME_BYTES_MAX]) or _Statement("EXECUTE", [])
+        return self._statements.get(name[:NAME_BYTES_MAX]) or _Statement("EXECUTE", is_cut=True, types=[])
+
+    def _bind(self, message: _Message) -> None:
+        name = message.read_string()
+        statement = self._find_statement(message.read_string())
+        parameters = message.read_values(message.read_ints(2), statement.types)
+        description, steps = describe_statement(statement.sql, parameters, is_cut=statement.is_cut)
+        steps = steps[:1]  # a prepared statement has only one, even if its end is unknown
+        _remember(self._portals, name, _Portal(description, steps, statement.columns, message.read_ints(2)))
 
     def _execute(self, portal: _Portal, is_simple: bool) -> None:
+        description = portal.description
+        steps = portal.steps
+        if portal.has_run:
+            description = _describe_resumption(description)
+            steps = (Step(description.access),)
+        portal.has_run = True
         request = self._reporter.report_request(
-            portal.text,
-            portal.shape,
-            is_routine=bool(_ROUTINE.fullmatch(portal.shape)),
-            is_framing=bool(_FRAMING.fullmatch(portal.shape)),
+            description,
+            is_routine=bool(_ROUTINE.fullmatch(portal.description.shape)),
+            is_framing=bool(_FRAMING.fullmatch(portal.description.shape)),
         )
-        self._pending.append(_Execution(request, portal.columns, portal.formats, is_simple))
+        self._pending.append(_Execution(request, steps, portal=portal, is_simple=is_simple))
+        for step in steps:
+            if step.verb == "deallocate":
+                self._statements.pop(step.name.encode(), None)
 
     def read_server(self, stream: Stream) -> Reading[None]:
         while (yield from stream.peek()) == b"N":  # encryption is refused
@@ -163,6 +198,9 @@ class PostgresDecoder:
                 while self._pending and self._pending[0]:
                     self._end_response()
                 self._pending.popleft()
+                self.fates.become_ready(is_idle=message.read(1) == b"I")
+            elif kind == b"A":
+                self._reporter.has_pushed = True
             elif self._pending and (execution := self._pending[0]):
                 self._handle_response(execution, kind, message)
 
@@ -174,24 +212,36 @@ class PostgresDecoder:
             return
         is_executing = bool(self._pending) and self._pending[0] is not None
         if not self._is_logged_in:
-            self._reject(self._reporter.report_request(LOGIN, LOGIN, is_routine=True), message)
+            self._reject(_Portal(Description(LOGIN, LOGIN, "control"), steps=()), message)
         elif self._parsing and not is_executing:
-            text, shape = describe_statement(self._parsing[0].sql)
-            self._reject(self._reporter.report_request(text, shape), message)
+            statement = self._parsing[0]
+            self._reject(_Portal(*describe_statement(statement.sql, is_cut=statement.is_cut)), message)
+        elif not is_executing:
+            self.fates.fail(None, is_fatal=_read_fields(message).get(b"V", b"ERROR") != b"ERROR")
         self._parsing.clear()  # the server skips the others
 
-    def _reject(self, request: Request, message: _Message) -> None:
-        execution = _Execution(request, columns=[], formats=[], is_simple=False)
+    def _reject(self, portal: _Portal, message: _Message) -> None:
+        request = self._reporter.report_request(portal.description, is_routine=not self._is_logged_in)
+        execution = _Execution(request, portal.steps, portal=portal, is_simple=False)
+        self._reporter.begin_response_out_of_order(request)
+        self._fail(execution, message)
+        self._report_result(execution)
+
+    def _fail(self, execution: _Execution, message: _Message) -> None:
         _record_error(execution, message)
-        self._reporter.respond_out_of_order(request, execution.result, execution.status, execution.outcome)
+        self.fates.fail(execution, is_fatal=execution.outcome == "failed")
 
     def _track_description(self, kind: bytes, message: _Message) -> None:
         described, self._described = self._described, None
         if kind == b"t" and self._describing:
             self._described = self._describing.popleft()
             self._described.types = message.read_ints(4)
-        elif kind == b"T" and (owner := described or (self._pending[0] if self._pending else None)):
-            owner.columns[:] = [_read_column(message) for _ in range(min(message.read_int(2), _COLUMNS_MAX))]
+        elif kind == b"T":
+            columns = [_read_column(message) for _ in range(min(message.read_int(2), _COLUMNS_MAX))]
+            if described:
+                described.columns[:] = columns
+            elif self._pending and self._pending[0]:
+                self._pending[0].portal.columns[:] = columns
         elif kind == b"E":
             self._describing.clear()
 
@@ -201,10 +251,17 @@ class PostgresDecoder:
             self._reporter.begin_response(execution.request)
         if kind == b"G" and has_sync and not execution.is_simple:
             del self._pending[1]  # the server ignores a Sync during COPY FROM STDIN
-        elif kind == b"D":
-            execution.row = execution.row or _format_row(execution, message)
+        elif kind in b"Dd":
+            execution.row_count += 1
+            if kind == b"D" and not execution.row:
+                execution.row = _format_row(execution, message)
         elif kind in b"CEIs":
-            _record_outcome(execution, kind, message)
+            if kind == b"E":
+                self._fail(execution, message)
+            else:
+                tag = format_value(message.read_string()) or ("more rows" if kind == b"s" else "OK")
+                _record_success(execution, tag)
+                self.fates.complete(execution, tag, is_alone=has_sync)
             # At a Sync, the implicit commit can still fail. A simple query can have further statements.
             if execution.outcome == "failed" or not has_sync:
                 self._end_response()
@@ -214,7 +271,28 @@ class PostgresDecoder:
             if not execution.status:  # after an error, the server discards everything up to the next Sync
                 execution.status = execution.result = "skipped"
                 execution.outcome = "refused"
-            self._reporter.end_response(execution.request, execution.result, execution.status, execution.outcome)
+                self.fates.skip(execution)
+            self._reporter.begin_response(execution.request)
+            self._report_result(execution)
+
+    def _report_result(self, execution: _Execution) -> None:
+        request = execution.request
+        self._reporter.end_response(
+            request, execution.result, execution.status, execution.outcome, execution.transaction
+        )
+        self.fates.transaction.end_response(request)
+
+
+def _describe_resumption(first: Description) -> Description:
+    """Describe a request for more rows of a portal. A write has already run, but a function runs for each row."""
+    shape = f"FETCH more rows of {first.subject or 'a query'}"
+    return Description(
+        text=shape,
+        shape=shape,
+        access="call" if first.access == "call" else "read",
+        subject=first.subject,
+        old_shape=first.old_shape or first.shape,
+    )
 
 
 def _read_message(stream: Stream, kinds: bytes) -> Reading[tuple[bytes, _Message]]:
@@ -225,48 +303,55 @@ def _read_message(stream: Stream, kinds: bytes) -> Reading[tuple[bytes, _Message
 
 
 def _remember(table: dict[bytes, _T], name: bytes, value: _T) -> None:
-    table.pop(name[:_NAME_BYTES_MAX], None)
-    table[name[:_NAME_BYTES_MAX]] = value
+    table.pop(name[:NAME_BYTES_MAX], None)
+    table[name[:NAME_BYTES_MAX]] = value
     if len(table) > _NAMES_MAX:
         del table[next(iter(table))]
 
 
 def _read_column(message: _Message) -> tuple[str, int]:
     name, attributes = message.read_string(), message.read(18)
-    return name[:_NAME_BYTES_MAX].decode(errors="replace"), int.from_bytes(attributes[6:10])
+    return name[:NAME_BYTES_MAX].decode(errors="replace"), int.from_bytes(attributes[6:10])
 
 
 def _format_row(execution: _Execution, message: _Message) -> str:
-    values = message.read_values(execution.formats, [oid for _, oid in execution.columns])
+    portal = execution.portal
+    column_count = int.from_bytes(message.getvalue()[:2])
+    values = message.read_values(portal.formats, [oid for _, oid in portal.columns])
     # An expression's column has no telling name, so a lone value also goes by the names in its expression.
-    selected = re.match(r"(?i)select\s.*?(?=\sfrom\s|$)", execution.request.text)
+    selected = re.match(r"(?i)select\s.*?(?=\sfrom\s|$)", portal.description.text)
     context = selected[0] if selected and len(values) == 1 else ""
     shown = [
-        "NULL" if value is None else format_value(value, f"{name} {context}")
-        for value, (name, _) in zip(values[:_COLUMNS_MAX], execution.columns, strict=False)
+        "NULL" if value is None else format_value(decode_bytea(value), f"{name} {context}")
+        for value, (name, _) in zip(values[:_COLUMNS_MAX], portal.columns, strict=False)
     ]
-    return shorten(", ".join(shown) + ", …" * (len(values) > len(shown)), VALUE_CHARS_MAX)
+    if column_count > len(shown):
+        shown.append("…")
+    return shorten(", ".join(shown), VALUE_CHARS_MAX)
+
+
+def _read_fields(error: _Message) -> dict[bytes, bytes]:
+    return {each[:1]: each[1:] for each in error.getvalue().split(b"\0")}
 
 
 def _record_error(execution: _Execution, message: _Message) -> None:
-    fields = {each[:1]: each[1:] for each in message.getvalue().split(b"\0")}
+    fields = _read_fields(message)
     severity = format_value(fields.get(b"V", b"ERROR"))
     text = format_value(fields.get(b"M", b""))
     code = format_value(fields.get(b"C", b""))
     # The message can quote the masked value, except that a violated constraint's message has only names.
-    if MASK in execution.request.text and not code.startswith(_CONSTRAINT_VIOLATIONS):
+    has_secret = MASK in execution.request.text or MASK in execution.portal.description.text
+    if has_secret and not code.startswith(_CONSTRAINT_VIOLATIONS):
         text = re.sub(r'".*', MASK, text)
     execution.status = f"{severity} {code}"
     execution.result = f"{severity}: {text}"
+    if execution.row_count:
+        execution.result += " …"
     execution.outcome = "refused" if severity == "ERROR" else "failed"  # after any other, the connection closes
 
 
-def _record_outcome(execution: _Execution, kind: bytes, message: _Message) -> None:
+def _record_success(execution: _Execution, status: str) -> None:
     """Record how a statement ended. A simple query can have several, and is empty only if all of them are."""
-    if kind == b"E":
-        _record_error(execution, message)
-        return
-    status = format_value(message.read_string()) or ("more rows" if kind == b"s" else "OK")
     if status == "ROLLBACK" and _COMMIT.fullmatch(execution.request.shape):
         execution.outcome = "refused"
     elif _has_found_data(status, execution.row):
@@ -275,6 +360,9 @@ def _record_outcome(execution: _Execution, kind: bytes, message: _Message) -> No
         status = format_count(int(count[1]), "row")
     execution.status = status
     execution.result = f"{status}: {execution.row}" if execution.row else status
+    shown_count = 1 if execution.row else 0
+    if execution.row_count > shown_count and not execution.result.endswith("…"):
+        execution.result += " …"
     execution.row = ""
 
 

@@ -4,17 +4,31 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
-from cluster.net.decoding.model import Outcome, Reporter, Request, check_backlog
+from cluster.net.decoding.model import (
+    PENDING_MAX,
+    TEXT_CHARS_MAX,
+    Description,
+    Outcome,
+    Reporter,
+    Request,
+    Settlement,
+    check_backlog,
+)
+from cluster.net.decoding.redis_access import find_access
 from cluster.net.decoding.redis_commands import describe_command, format_arguments
+from cluster.net.decoding.redis_fates import RedisFates
 from cluster.net.decoding.stream import Reading, Stream
-from cluster.net.decoding.values import format_value, is_secret_name
+from cluster.net.decoding.values import format_value, is_secret_name, is_whole, remove_ids
 
 # Other text protocols look like inline commands, so a connection must start with one that scripts usually send first.
 FIRST_INLINE_COMMAND: Final = re.compile(rb"(?i)(?:ping|auth|hello|info|select|multi|[gs]et|del|incr|[lr]push)\s")
 
-_ITEMS_MAX = 16  # more do not fit in a request's text
+_SHAPES_MAX = 16  # in the shape of `EXEC`
+_ITEMS_MIN = 16  # are kept however long they are, because formatting shortens them
 _STRINGS, _ERRORS, _LINES = b"$=!", b"-!", b"+-:,(#_"
 _ITEMS_PER_ENTRY = {b"*": 1, b"~": 1, b">": 1, b"%": 2, b"|": 2}
 _INLINE_WORD = re.compile(rb""""((?>[^"\\]|\\.)*+)"|'([^']*)'|(\S+)""")
@@ -23,7 +37,18 @@ _SUBSCRIPTION = re.compile(rb"[ps]?(?:un)?subscribe")
 _ROUTINE = ("AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "QUIT", "READONLY", "SELECT")
 _FRAMING = ("DISCARD", "MULTI", "UNWATCH", "WATCH")
 _BLOCKING = re.compile(r"B[LRZ]M?(?:POP|MOVE)\w*|XREAD\w*|WAIT\w*")
+# In their shapes, a script or a subcommand follows the name.
+_TWO_WORD_NAME = re.compile(
+    r"EVAL\w*|FCALL\w*|ACL|CLUSTER|CONFIG|DEBUG|FUNCTION|MEMORY|OBJECT|PUBSUB|SCRIPT|SENTINEL|SLOWLOG|XGROUP|XINFO"
+)
 _UNPAIRED = ("MONITOR", "PSYNC", "SYNC")  # afterwards, the server's data no longer consists of one reply per command
+# A script can return any text as a status or an error, so only the server's own words count as a status there.
+_SERVER_STATUS = re.compile(
+    r"OK|QUEUED|nil|ERR|WRONGTYPE|NO(?:SCRIPT|AUTH|PERM)|EXECABORT|BUSY|LOADING|OOM|READONLY|MOVED"
+)
+_ERROR_CODE_BYTES_MAX = 16
+# A script's source is not shown. It can hold a value in a string, other than a command's name or option.
+_SCRIPT_VALUE = re.compile(rb"""["'][^"'\s,()]*[\d:]""")
 
 
 class _Value(NamedTuple):
@@ -33,6 +58,7 @@ class _Value(NamedTuple):
     items: list[bytes]  # the first strings and numbers
     total: int
     error: bytes  # the first, since EXEC returns errors among its results
+    error_codes: Mapping[int, bytes] = {}  # of the results of EXEC, by index
 
 
 _NIL: Final = _Value(b"+", [b"nil"], 1, b"")
@@ -48,18 +74,23 @@ class _Pending(NamedTuple):
 class RedisDecoder:
     def __init__(self, reporter: Reporter) -> None:
         self._reporter = reporter
+        self.fates = RedisFates(reporter)
         self._pending = deque[_Pending]()
         self._queued: list[str] | None = None  # the distinct shapes since MULTI
         self._is_subscribed = False  # in RESP2, where a published message looks like a reply
         self._confirmations = 0  # of the oldest pending command, which gets one for each channel
 
+    def predict_end(self) -> list[Settlement]:
+        return self.fates.predict_end((each.request, each.name) for each in self._pending)
+
     def read_client(self, stream: Stream) -> Reading[None]:
         while True:
             if (yield from stream.peek()) == b"*":
-                _, words, total, _ = yield from _read_value(stream)
+                _, words, total, *_ = yield from _read_value(stream)
             else:
                 words = [b"".join(groups) for groups in _INLINE_WORD.findall((yield from stream.read_line()))]
-                words, total = words[:_ITEMS_MAX], len(words)
+                total = len(words)
+                del words[TEXT_CHARS_MAX // 2 :]  # each takes at least a character and a space
             if words and not self._report_command(words, total):
                 return
 
@@ -73,17 +104,20 @@ class RedisDecoder:
             text = shape = f"EXEC ({', '.join(self._queued)})"
         if name in ("MULTI", "EXEC", "DISCARD", "RESET"):
             self._queued = [] if name == "MULTI" else None
-        elif self._queued is not None and shape not in self._queued and len(self._queued) < _ITEMS_MAX:
+        elif self._queued is not None and shape not in self._queued and len(self._queued) < _SHAPES_MAX:
             self._queued.append(shape)
         check_backlog(self._pending)
+        subject, item = _find_key(text, name, rest)
+        has_script_value = name in ("EVAL", "EVAL_RO") and len(words) > 1 and _SCRIPT_VALUE.search(words[1])
+        if total > len(words) or has_script_value:
+            text += " …"
         request = self._reporter.report_request(
-            f"{text} …" if total > len(words) else text,
-            shape,
+            Description(text, shape, find_access(name), subject, item, is_whole(text)),
             is_routine=name in _ROUTINE,
             is_framing=name in _FRAMING or self._queued is not None,  # a queued command runs only with its `EXEC`
             blocks="yes" if _BLOCKING.fullmatch(name) else "no",
         )
-        secret_name = "secret" if name == "ACL" else next(filter(is_secret_name, request.text.split()), "")
+        secret_name = "secret" if name == "ACL" else next(filter(is_secret_name, text.split()), "")
         self._pending.append(_Pending(request, name.lower().encode(), total - 1, secret_name))
         return True
 
@@ -108,6 +142,7 @@ class RedisDecoder:
                 return False
         elif value.marker != b">":
             return False
+        self._reporter.has_pushed |= not is_confirmation
         if is_awaited:
             self._reporter.begin_response(self._pending[0].request)
             self._confirmations += 1
@@ -122,6 +157,8 @@ class RedisDecoder:
         if value.error:
             result = format_value(_QUOTED_ARGUMENTS.sub("…".encode(), value.error))
             status = result.partition(" ")[0]
+            if value.total > 1 and not result.endswith("…"):
+                result += " …"
         elif value.marker == b"+":
             result = status = format_value(value.items[0])
         else:
@@ -129,7 +166,34 @@ class RedisDecoder:
             result, status = ", ".join(format_arguments(value.items, "" if is_count else secret_name)), "<value>"
             if value.marker in _ITEMS_PER_ENTRY:
                 result = f"[{result}{', …' * (value.total > len(value.items))}]"
-        self._reporter.end_response(request, result, status, _classify_reply(name, value))
+        if name.startswith((b"eval", b"fcall", b"exec")) and not _SERVER_STATUS.fullmatch(status):
+            status = "ERR" if value.error else "<value>"
+        transaction = self._settle(request, name, value)
+        self._reporter.begin_response(request)
+        self._reporter.end_response(request, result, status, _classify_reply(name, value), transaction)
+
+    def _settle(self, request: Request, name: bytes, reply: _Value) -> int | None:
+        error_code = _find_error_code(reply.error) if reply.marker in _ERRORS else b""
+        if name != b"exec":
+            return self.fates.handle_reply(request, name, error_code)
+        if reply.marker == b"*" and len(reply.error_codes) < PENDING_MAX:
+            return self.fates.handle_exec(request, reply.error_codes)
+        return self.fates.handle_failed_exec(request, is_discarded=reply is _NIL or error_code == b"EXECABORT")
+
+
+def _find_key(text: str, name: str, shape_words: Sequence[str]) -> tuple[str, str]:
+    """Return a command's first key without and with its IDs. The latter comes from the text, where it is masked."""
+    skipped = 1 if _TWO_WORD_NAME.fullmatch(name) else 0
+    subject = " ".join(shape_words[skipped:])
+    if subject:
+        for word in text.split()[1 + skipped :]:
+            if word == subject or remove_ids(word) == subject:
+                return subject, word
+    return subject, ""
+
+
+def _find_error_code(error: bytes) -> bytes:
+    return error[:_ERROR_CODE_BYTES_MAX].partition(b" ")[0] or b"ERR"
 
 
 def _classify_reply(command: bytes, value: _Value) -> Outcome:
@@ -139,30 +203,54 @@ def _classify_reply(command: bytes, value: _Value) -> Outcome:
     return "empty" if value.items.count(b"nil") == value.total else "ok"
 
 
+@dataclass(slots=True)
+class _Items:
+    """Collects the fields of a `_Value`."""
+
+    kept: list[bytes] = field(default_factory=list)
+    kept_bytes: int = 0
+    total: int = 0
+    error: bytes = b""
+    error_codes: dict[int, bytes] = field(default_factory=dict)
+
+    def add(self, item: bytes) -> None:
+        self.total += 1
+        if self.total <= _ITEMS_MIN or self.kept_bytes < TEXT_CHARS_MAX:
+            self.kept.append(item)
+            self.kept_bytes += len(item) + 1
+
+    def note_error(self, error: bytes, index: int) -> None:
+        self.error = self.error or error
+        if len(self.error_codes) < PENDING_MAX:
+            self.error_codes[index] = _find_error_code(error)
+
+
 def _read_value(stream: Stream) -> Reading[_Value]:
     first = yield from stream.peek()
-    items: list[bytes] = []
-    remaining, total, error = 1, 0, b""
+    items = _Items()
+    remaining = 1
+    element_count = elements_left = 0  # of the outermost array
     while remaining:
         line = yield from stream.read_line()
         marker, item = line[:1], line[1:]
         remaining -= 1
+        elements_left = min(elements_left, remaining)
         if marker == b"_" or (marker in (b"$", b"*") and item == b"-1"):
-            if marker == first and not remaining and not total:
+            if not element_count:
                 return _NIL
             item = b"nil"
         elif marker in _ITEMS_PER_ENTRY:
             if not item.isdigit() or (marker == b"|" and first != b"|"):
                 raise ValueError("streamed value or nested attribute")  # Redis sends neither
             remaining += int(item) * _ITEMS_PER_ENTRY[marker]
+            if not element_count:
+                element_count = elements_left = remaining
             continue
         elif line[0] in _STRINGS:
             item = (yield from stream.read_terminated(int(item))).removeprefix(b"txt:" * (marker == b"="))
         elif line[0] not in _LINES:
             raise ValueError("unknown type")
         if marker in _ERRORS:
-            error = error or item
-        total += 1
-        if len(items) < _ITEMS_MAX:
-            items.append(item)
-    return _Value(first, items, total, error)
+            items.note_error(item, index=element_count - elements_left - 1)
+        items.add(item)
+    return _Value(first, items.kept, items.total, items.error, items.error_codes)

@@ -331,7 +331,7 @@ def _omit(item: Event | HistoryLine) -> Event | None:
         case MessagesLogged():
             return MessagesLogged(item.at_us, (), item.skipped + len(item.records))
         case RequestsLogged():
-            return RequestsLogged(item.at_us, (), item.skipped + len(item.records))
+            return RequestsLogged(item.at_us, (), item.skipped + len(item.records), item.undecoded, item.pushed)
     return None if isinstance(item, HistoryLine) else item
 
 

@@ -84,7 +84,7 @@ CONVERSATIONS = {
         [
             "SELECT * FROM users → 1 row: 7, ***",
             "ALTER ROLE a PASSWORD '***' x → !ERROR: syntax error near ***",
-            "COPY t FROM STDIN → COPY 1",
+            "COPY t FROM STDIN … → COPY 1",
             "COMMIT → !FATAL: shutting down",
         ],
     ),
@@ -108,7 +108,7 @@ CONVERSATIONS = {
             "INSERT INTO t (a, token) VALUES ('y', NULL) → !ERROR: null value",
             "INSERT INTO t (a, token) VALUES ('z', 33) → !skipped",
             "DELETE FROM t → !ERROR: at commit",
-            "COPY t FROM STDIN → COPY 0",
+            "COPY t FROM STDIN … → COPY 0",
             "SELECT n FROM t WHERE id = 1 → 0 rows",
         ],
     ),
@@ -158,7 +158,7 @@ CONVERSATIONS = {
         ),
         [
             'POST /charges {"order": "5ae301"} (idempotency key k1) → 201 ok',
-            "HEAD / → 200 OK", "PUT /a hi → 204 No Content", "PUT /b → !413 Too Large", "GET /token → 200 ***",
+            "HEAD / → 200 OK", "PUT /a hi → 204 No Content", "PUT /b … → !413 Too Large", "GET /token → 200 ***",
         ],
     ),
 }

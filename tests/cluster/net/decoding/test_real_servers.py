@@ -106,7 +106,7 @@ def test_psycopg_and_postgres(folder):
         "INSERT INTO t (id, token) VALUES (7, '***') → INSERT 0 1",
         "INSERT INTO t (id, token) VALUES (7, '***') → "
         '!ERROR: duplicate key value violates unique constraint "t_id_key"',
-        "COPY t (id) FROM STDIN → COPY 1",
+        "COPY t (id) FROM STDIN … → COPY 1",
         "SELECT * FROM t WHERE id = 7 → 1 row: 7, ***",
         "SELECT 1 / 0 → !ERROR: division by zero",
         'DELETE FROM missing WHERE id = $1 → !ERROR: relation "missing" does not exist',
