@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import chain, cycle
 
-from cluster.net.decoding.values import format_value, remove_ids
+from cluster.net.decoding.values import format_value, is_secret_name, remove_ids
 from cluster.server_file.passwords import MASK
 
 _NAME = re.compile(rb"[A-Za-z][\w.-]{0,40}")
@@ -19,13 +20,37 @@ _KEY_POSITIONS = {"BITOP": 1, "LMPOP": 1, "ZMPOP": 1, "BLMPOP": 2, "BZMPOP": 2}
 _SCRIPT_CALL = re.compile(rb"""redis\.p?call\(\s*["'](\w+)""")
 _HASH_CHARS = 7  # as Git abbreviates a SHA-1
 
+# The roles of a command's arguments, of which those after the `|` repeat: a key (k), a field (f), a value (v), or an
+# option (o) such as an expiry time or a score. A value is a secret if its key or its field is named like one. An
+# unknown argument (?) may be a value, and also the field of the next one.
+_COMMANDS_BY_LAYOUT = {
+    "|k": "DEL UNLINK EXISTS TOUCH MGET WATCH RENAME RENAMENX COPY SDIFF SINTER SUNION SUBSCRIBE UNSUBSCRIBE "
+    "BLPOP BRPOP BZPOPMIN BZPOPMAX RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE LMPOP BLMPOP ZMPOP BZMPOP BITOP XREAD XREADGROUP",
+    "k|o": "EXPIRE PEXPIRE EXPIREAT PEXPIREAT GETEX INCRBY DECRBY LPOP RPOP SPOP LINDEX LRANGE LTRIM ZRANGE "
+    "ZRANGEBYSCORE ZREMRANGEBYSCORE XACK XDEL XRANGE XTRIM XCLAIM XAUTOCLAIM",
+    "kv|o": "SET LPOS",
+    "kov|o": "SETEX PSETEX LSET LREM SETRANGE ZINCRBY RESTORE",
+    "|kv": "MSET MSETNX",
+    "k|v": "LPUSH RPUSH LPUSHX RPUSHX SADD SREM SMISMEMBER ZREM PFADD",
+    "k|f": "HGET HMGET HDEL HEXISTS",
+    "kf|o": "HINCRBY HINCRBYFLOAT",
+    "k|fv": "HSET HMSET HSETNX",
+    "kk|v": "SMOVE",
+}
+_LAYOUTS = {name: layout for layout, names in _COMMANDS_BY_LAYOUT.items() for name in names.split()}
+# The words between the key and the first pair.
+_XADD_OPTIONS = re.compile(rb"(?i)(?:(?:NOMKSTREAM|KEEPREF|DELREF|ACKED|(?:MAXLEN|MINID|LIMIT)(?: [=~])? \S+) )*\S+")
+_ZADD_OPTIONS = re.compile(rb"(?i)(?:(?:NX|XX|GT|LT|CH|INCR) )*")
+_FIELD_NAME = re.compile(rb"[\w:.{}/$@-]{1,200}")  # a document is not a name, and its own fields are already masked
+_RANDOM_FIELD = re.compile(rb"(?=\D*\d)[\w+/=-]{20,}")  # as in `HSET tokens TOKEN USER`
+
 
 def describe_command(words: Sequence[bytes]) -> tuple[str, str]:
     """Return the text and the shape of a command."""
     if not _NAME.fullmatch(words[0]):
         raise ValueError("invalid command name")
     name, arguments = words[0].decode().upper(), words[1:]
-    shown = _hide_credentials(name, format_arguments(arguments))
+    shown = _hide_credentials(name, _format_by_role(arguments, _list_roles(name, arguments)))
     if not shown or name in _WITHOUT_KEY:
         return " ".join([name, *shown]), name
     if name in _WITH_SUBCOMMAND:
@@ -43,13 +68,51 @@ def describe_command(words: Sequence[bytes]) -> tuple[str, str]:
 
 
 def format_arguments(items: Sequence[bytes], secret_name: str = "") -> list[str]:
-    """Format arguments or results. Each may be the value of the key or field before it."""
+    """Format the items of a reply. Each may be the value of the key or field before it."""
     shown: list[str] = []
     previous = ""
     for item in items:
         shown.append(format_value(item, secret_name or previous) or '""')
-        # A document is not a name, and its own fields are already masked.
-        previous = item.decode() if re.fullmatch(rb"[\w:.{}/-]{1,200}", item) else ""
+        previous = _read_name(item)
+    return shown
+
+
+def _read_name(item: bytes) -> str:
+    return item.decode() if _FIELD_NAME.fullmatch(item) else ""
+
+
+def _list_roles(name: str, arguments: Sequence[bytes]) -> Iterator[str]:
+    layout = _LAYOUTS.get(name, "k|?")
+    if name in _WITH_SUBCOMMAND or name in _WITHOUT_KEY:
+        layout = "|?"
+    elif name == "XADD":
+        layout = f"k{'o' * _count_options(_XADD_OPTIONS, arguments)}|fv"
+    elif name == "ZADD":
+        layout = f"k{'o' * _count_options(_ZADD_OPTIONS, arguments)}|ov"
+    elif name.startswith(("EVAL", "FCALL")) and arguments[1:] and re.fullmatch(rb"\d{1,4}", arguments[1]):
+        layout = f"oo{'k' * int(arguments[1])}|?"
+    first, _, repeated = layout.partition("|")
+    return chain(first, cycle(repeated))
+
+
+def _count_options(pattern: re.Pattern[bytes], arguments: Sequence[bytes]) -> int:
+    found = pattern.match(b" ".join(arguments[1:]))
+    return len(found[0].split()) if found else 0
+
+
+def _format_by_role(arguments: Sequence[bytes], roles: Iterator[str]) -> list[str]:
+    shown = []
+    keys = field = previous_role = ""
+    for argument, role in zip(arguments, roles, strict=False):
+        is_value = role in "v?" or (role == "f" and _RANDOM_FIELD.fullmatch(argument))
+        text = format_value(argument, f"{keys} {field}" if is_value else "")
+        shown.append(text or '""')
+        if role == "k" and previous_role != "k":  # a script's values belong to all its keys, but MSET's to one
+            keys = ""
+        if role == "k" and is_secret_name(text):
+            keys += f" {text}"
+        field = _read_name(argument) if role in "f?" else ""
+        previous_role = role
     return shown
 
 

@@ -7,26 +7,16 @@ from collections.abc import Sequence
 from typing import Final
 
 from cluster.net.decoding.binary import Mark, Token, read_printable_runs, read_serialized
-from cluster.server_file.passwords import MASK, mask_credentials
+from cluster.server_file.passwords import MASK
+from cluster.server_file.secret_patterns import is_secret, is_secret_name, mask_secrets
+
+__all__ = ["VALUE_CHARS_MAX", "format_value", "is_secret_name", "is_whole", "remove_ids", "shorten"]
 
 VALUE_CHARS_MAX: Final = 120  # a small JSON document
 _SCANNED_CHARS_MAX = 2048  # bounds the time for one value; Celery's arguments come after about 600
 _JOB_CHARS_MAX = 170  # a task's name, its arguments and a UUID
 _ARGUMENTS_CHARS_MAX = 60
 
-_SECRET_NAME = re.compile(
-    r"(?i)pass(?:word|wd|phrase)|secret|token|credential|authorization|cookie|signature|jwt|csrf|crypt\b"
-    r"|(?:api|access|private|session)[_-]?key|session[_-]?(?:id|data)|(?:require|master)(?:pass|auth)"
-    r"|(?<![a-z])(?:pass|pwd|auth|sig|otp|cvv|cvc)(?![\w-])"
-)
-# A field of JSON, even inside another string, or of a form or a URL. Its value may have been cut off.
-_FIELD = re.compile(r"""(?x) (?<![\w%.\[\]-]) (?P<name> [\w%.\[\]-]++ ) (?: \\*+["']\ ?:\ ? | = )""")
-_FIELD_VALUE = re.compile(
-    r"""(?x) "(?>[^"\\]|\\.)*+"? | '(?>[^'\\]|\\.)*+'? | \\+".*?(?:\\"(?=\ ?[,}])|$) | [\[{].*
-    | (?<==)[^\s&]* | [^\s,}]*"""
-)
-# `eyJ` starts JSON in base64, such as a JWT, whose fields cannot be checked.
-_BARE_SECRET = re.compile(r"\beyJ[\w.+/=-]{8,}|(?<=\b[Bb]earer\s)[\w.~+/=-]+|SCRAM-SHA-256\$\S+")
 # The fields that identify a job or a record, in the spellings of Celery, Dramatiq, Sidekiq and most APIs.
 _IDENTIFYING_FIELD = re.compile(
     r"""(?x) " (?: (?P<task> task | class | actor_name ) | (?P<arguments> (?:kw)?args(?:repr)? )
@@ -55,15 +45,6 @@ def shorten(text: str, limit: int) -> str:
 def is_whole(value: str) -> bool:
     """Return whether a formatted value lacks nothing. Whatever is left out of a value must leave one of these marks."""
     return not any(mark in value for mark in ("…", MASK, "<binary"))
-
-
-def is_secret_name(text: str) -> bool:
-    return bool(_SECRET_NAME.search(text))
-
-
-def is_secret(name: str, value: str) -> bool:
-    """Return whether a value under this name is a secret. A token that is a number is a fencing token or a count."""
-    return is_secret_name(name.lower().replace("token", "") if value.isdecimal() else name)
 
 
 def format_value(data: bytes, name: str = "") -> str:
@@ -153,22 +134,6 @@ def _find_value_end(document: str, start: int) -> int:
         if not depth:
             return part.end()
     return len(document)
-
-
-def mask_secrets(text: str) -> str:
-    """Mask the fields whose names suggest a secret, and whatever else looks like one."""
-    if text.isalnum():  # most values, for which the patterns would take most of the decoder's time
-        return text
-    parts, end = [], 0
-    for field in _FIELD.finditer(text):
-        if field.start() >= end and is_secret_name(field["name"]):
-            value = _FIELD_VALUE.match(text, field.end())
-            if value and is_secret(field["name"], value[0]):
-                parts += [text[end : field.end()], MASK]
-                end = value.end()
-    masked = _BARE_SECRET.sub(MASK, "".join(parts) + text[end:])
-    # In one piece, `mask_credentials` would take the rest of a form for the rest of a masked password.
-    return MASK.join(map(mask_credentials, masked.split(MASK)))
 
 
 def remove_ids(name: str) -> str:
