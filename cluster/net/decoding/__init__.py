@@ -12,6 +12,9 @@ Each `model.Request` has up to three `model.RequestEvent`s, in this order:
     responding  The response has begun, and HTTP has its status. Earlier data says nothing about the outcome.
     answered    The response has ended, and the event has its result.
 
+A write to a database also gets a `model.Settlement`, with its fate. Call `take_settlements` after each `feed_server`,
+and `predict_end` when the connection ends.
+
 Terms:
 - *Request*: a Redis command, an HTTP request, or a PostgreSQL query or execution of a prepared statement. A PostgreSQL
   login or the preparation of a statement is a request only if it fails. Its three events then come with the error.
@@ -23,4 +26,6 @@ Invariants:
 - The events do not depend on how the data is split.
 - No input raises an exception, and memory is bounded.
 - Every text, shape and result is one short line without control characters, in which secrets are masked.
+- If values are kept, one that is left out leaves a mark, such as `…`.
+- A fate is "unknown" unless the traffic proves another one.
 """

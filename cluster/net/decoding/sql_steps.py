@@ -41,7 +41,7 @@ _SELF_COMMITTING = re.compile(r"vacuum|cluster|reindex|\w+ (?:database|tablespac
 _MODIFICATION = re.compile(r"(?<!\S)(?<!\. )(?:into|delete from|(?<!for )(?<!key )update) ")
 _COPY_IN = re.compile(r"copy [^(]+?(?:\( [^()]* \) )?from ")
 # A name before a parenthesis, other than an alias with its columns, a type or a table to copy.
-_FUNCTION = re.compile(r"""(?<!\S)(?<!\bas )(?<!: : )(?<!\bcopy )(?<!\) )([\w$]+|"[^"]*") \((?! [^()]* \) as \()""")
+_FUNCTION = re.compile(r"""(?<!\S)(?<!\bas )(?<!: : )(?<!\bcopy )(?<!\bwith )(?<!\brecursive )([\w$]+|"[^"]*") \(""")
 # Keywords, and the built-in functions that applications and ORMs use most. Any other function may write.
 _HARMLESS = re.compile(
     r"""(?x) select|from|where|and|or|not|in|exists|any|all|some|as|on|using|join|lateral|values|over|filter|group|by

@@ -36,3 +36,14 @@ def test_setup_steps_and_checks_are_not_reported(monkeypatch):
         reader.read_sent(f"GET /{path} HTTP/1.1\r\n\r\n".encode(), 1)
         tap.report()
     assert [(each.event.records[0].text, each.event.skipped) for each in reports] == [("GET /work", 0)]
+
+
+def test_later_fate_and_undecoded_connection_are_reported(monkeypatch):
+    tap, reports = open_tap(monkeypatch)
+    reader = tap.log.open(Route("n2", "n1.client"), lambda *_: None)
+    reader.read_sent(b"MULTI\r\nDEL k\r\nEXEC\r\n", 1)
+    for data in (b"+OK\r\n+QUEUED\r\n", b"*1\r\n:1\r\n", b"garbage"):
+        reader.read_received(data, 2)
+        tap.report()
+    assert [record.fate for each in reports for record in each.event.records if record.fate] == ["open", "committed"]
+    assert reports[-1].event.undecoded == 1

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import struct
 
+from cluster.external.application.kinds import Route
+from cluster.external.application.requests import RequestLog
+from cluster.external.application.work import WorkTally
 from cluster.net.decoding.connection import ConnectionDecoder
 
 SECRET = "hunter2"
@@ -17,6 +20,34 @@ def feed(decoder, chunks):
 
 def decode(chunks, **options):
     return feed(ConnectionDecoder(**options), chunks)
+
+
+class Recorder:
+    """Follows one connection as a lab does. `talk` and `close` return the latest record of each request."""
+
+    def __init__(self, keeps_values=True, passwords=(), source="n2"):
+        self.log = RequestLog(WorkTally(()), is_recording=True, keeps_values=keeps_values, passwords=passwords)
+        self.writes = []
+        self.events = []
+        self.reader = self.log.open(Route(source, "n1.client"), lambda write, _: self.writes.append(write))
+        self._now_us = 1
+
+    def talk(self, *data):
+        """Send and receive in turn."""
+        for side, chunk in alternate(*data):
+            if chunk:
+                read = self.reader.read_sent if side == CLIENT else self.reader.read_received
+                read(chunk, self._now_us)
+            self.events += self.log.take(self._now_us)
+            self._now_us += 1
+        return list({record.id: record for event in self.events for record in event.records}.values())
+
+    def close(self):
+        self.reader.close(self._now_us)
+        return self.talk(b"")
+
+    def count(self, field):
+        return sum(getattr(event, field) for event in self.events)
 
 
 def list_lines(events):

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import gc
 import random
+import sys
 import tracemalloc
 
 import pytest
 
 from cluster.net.decoding.connection import ConnectionDecoder
 from cluster.net.decoding.model import TEXT_CHARS_MAX
+from cluster.net.decoding.transaction import OPEN_WRITES_MAX
 from cluster.text.escaping import CONTROL_CHARACTER
 from tests.cluster.net.decoding.conversations import (
     CLIENT,
@@ -18,6 +21,7 @@ from tests.cluster.net.decoding.conversations import (
     SERVER,
     SSL_REQUEST,
     STARTUP,
+    Recorder,
     alternate,
     decode,
     feed,
@@ -60,6 +64,9 @@ def check_invariants(chunks, rng):
             assert len(text.encode().decode()) <= TEXT_CHARS_MAX
             assert not CONTROL_CHARACTER.search(text)
     assert all(each == ["sent", "responding", "answered"][: len(each)] for each in kinds.values())
+    recorder = Recorder()
+    recorder.talk(*(data for _, data in chunks))
+    assert "open" not in [record.fate for record in recorder.close()]
 
 
 @pytest.mark.parametrize("name", CONVERSATIONS)
@@ -160,3 +167,29 @@ def test_memory_is_bounded(name):
         tracemalloc.stop()
     assert peak < 4_000_000
     assert decoder.is_opaque == (name in ("line", "unanswered"))
+
+
+# The start of a transaction, and the request and the response that repeat.
+ENDLESS_TRANSACTIONS = {
+    "postgres": (
+        [STARTUP + pg("Q", "BEGIN"), READY + pg("C", "BEGIN") + pg("Z", b"T")],
+        pg("Q", "SAVEPOINT s; DELETE FROM t"),
+        pg("C", "SAVEPOINT") + pg("C", "DELETE 1") + pg("Z", b"T"),
+    ),
+    "redis": ([resp("MULTI"), b"+OK\r\n"], resp("DEL", "k"), b"+QUEUED\r\n"),
+}
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("name", ENDLESS_TRANSACTIONS)
+def test_endless_transaction_stops_growing(name):
+    start, request, response = ENDLESS_TRANSACTIONS[name]
+    recorder = Recorder()
+    recorder.talk(*start)
+    blocks = []
+    for _ in range(3):
+        assert recorder.talk(request * OPEN_WRITES_MAX, response * OPEN_WRITES_MAX)
+        recorder.events.clear()
+        gc.collect()
+        blocks.append(sys.getallocatedblocks())
+    assert blocks[2] - blocks[1] < OPEN_WRITES_MAX / 2

@@ -1,0 +1,229 @@
+"""The facts in a request's record. `test_real_servers` compares the fates with real databases."""
+# ruff: noqa: S608
+
+from __future__ import annotations
+
+import pickle
+import struct
+
+from cluster.external.application.patterns import Pattern
+from cluster.net.decoding import postgres_fates, transaction
+from cluster.telemetry.request_groups import RequestGroups, with_requests
+from cluster.telemetry.traffic import ALL_CLIENTS
+from tests.cluster.net.decoding.conversations import (
+    READY,
+    SECRET,
+    STARTUP,
+    SYNC,
+    Recorder,
+    execute,
+    parse,
+    pg,
+    pg_columns,
+    pg_error,
+    pg_values,
+    post,
+    resp,
+)
+
+IN_BLOCK = pg("Z", b"T")
+
+
+def record(request, response=b"", **options):
+    """Return the record of a request. A string is SQL."""
+    if isinstance(request, str):
+        request = STARTUP + pg("Q", request)
+    return Recorder(**options).talk(request, response)[-1]
+
+
+def begin(*statements):
+    """Return the recorder of an open transaction in which these statements have succeeded."""
+    recorder = Recorder()
+    recorder.talk(STARTUP, READY)
+    for sql in ("BEGIN", *statements):
+        recorder.talk(pg("Q", sql), pg("C", sql.split()[0]) + IN_BLOCK)
+    return recorder
+
+
+def commit(recorder):
+    return recorder.talk(pg("Q", "COMMIT"), pg("C", "COMMIT") + READY)
+
+
+def test_access():
+    expected = {
+        "SELECT count(*), now(), x::numeric(5, 2) FROM t WHERE id IN (1) FOR NO KEY UPDATE SKIP LOCKED": "read",
+        "WITH w (a) AS (SELECT 'delete from t') SELECT \"update\" FROM w FOR UPDATE OF w": "read",
+        "COPY (SELECT a FROM t) TO STDOUT": "read",
+        "COPY t (a) TO STDOUT": "read",
+        "EXPLAIN DELETE FROM t": "read",
+        "COPY t (a) FROM STDIN": "write",
+        "WITH w AS (DELETE FROM t RETURNING *) SELECT * FROM w": "write",
+        "BEGIN; UPDATE t SET a = 1; COMMIT": "write",
+        "SELECT * INTO u FROM t": "write",
+        "SELECT fetch_job()": "call",
+        "SELECT DISTINCT ON (a) fetch_job(a) FROM t": "call",
+        'SELECT count(*) FROM app."fetch_job"(1) AS (a int)': "call",
+        f"SELECT a FROM t WHERE b = '{'x' * 20_000}'; DELETE FROM t": "call",
+        "ROLLBACK TO s": "control",
+        resp("GETDEL", "k"): "write",
+        resp("getset", "k", "v"): "write",
+        resp("EVALSHA", "abc", "0"): "call",
+        resp("JSON.SET", "k"): "call",
+        resp("WATCH", "k"): "control",
+        post("/a", ""): "write",
+        b"GET / HTTP/1.1\r\n\r\n": "read",
+    }
+    assert {request: record(request).access for request in expected} == expected
+
+
+def test_requests_to_one_row_or_key_have_the_same_item():
+    expected = {
+        ("account", "id = 1"): [
+            "SELECT extract(day FROM at), (SELECT 1 FROM u WHERE id = 2) FROM account WHERE id = 1",
+            'SELECT "account"."id" FROM "account" WHERE ("account"."id" = 1 AND (a OR b)) LIMIT 21 FOR UPDATE',
+            "SELECT * FROM public.account a JOIN u ON u.a = a.id WHERE a.id IN (1) AND u.id = 2",
+            "BEGIN; UPDATE account SET balance = 5 WHERE version = 3 AND ID='1'::int RETURNING id; COMMIT",
+            "INSERT INTO account (at, id) VALUES (f(2, 3), 1)",
+            STARTUP + parse("", "DELETE FROM account WHERE account.id = $2::INTEGER") + execute("", b"9", b"1"),
+        ],
+        ("stock", "shop = 2 AND sku = a"): [
+            "SELECT n FROM stock WHERE sku = 'a' AND shop = 2",
+            "UPDATE stock SET n = 4 WHERE shop = 2 AND sku = 'a' AND n = 5",
+        ],
+        ("account", ""): [
+            "SELECT * FROM account WHERE id = 1 AND a OR id = 2",
+            "SELECT * FROM account WHERE NOT (a AND id = 1)",
+            "SELECT * FROM account WHERE id = 1 + 1",
+            "DELETE FROM account WHERE id IN (SELECT a FROM u WHERE b AND id = 1)",
+            "INSERT INTO account (id) VALUES (1), (2)",
+            f"SELECT * FROM account WHERE token = '{SECRET}'",
+        ],
+        ("lock:?", "lock:7"): [resp("GET", "lock:7"), resp("SET", "lock:7", "v"), resp("EVALSHA", "a1", "1", "lock:7")],
+        ("", ""): ["COMMIT", resp("SCRIPT", "FLUSH"), resp("MULTI") + resp("GET", "k") + resp("EXEC")],
+        ("/orders/?", "/orders/7"): [post("/orders/7?a=1", "")],
+    }
+    for target, requests in expected.items():
+        for request in requests:
+            assert (record(request).subject, record(request).item) == target, request
+            assert record(request, keeps_values=False).item == ""
+    assert SECRET not in repr(record(resp("GET", SECRET), passwords=[SECRET]))
+
+
+def test_text_is_whole_unless_a_value_is_missing():
+    columns = ", ".join(f"address_line_{number}" for number in range(30))
+    qualified = " AND ".join(f"a_table_with_a_long_name.c{number} = 1::INTEGER" for number in range(10))
+    whole = [
+        f"INSERT INTO t ({columns}) VALUES ({'1, ' * 29}'A118')",
+        f"SELECT {columns} FROM t WHERE {qualified} AND id = 'A118'",
+        resp("RPUSH", "q", *(f"A{number}" for number in range(100, 121))),
+    ]
+    cut = [
+        f"INSERT INTO t VALUES ({'12345, ' * 200}'A118')",
+        f"UPDATE t SET {'c = 1, ' * 100}d = 2 WHERE id = 'A118' AND {qualified} AND {qualified}",
+        STARTUP + parse("", "INSERT INTO t VALUES ($1, $2, $3)") + execute("", b"A118", b" " * 20_000, b"x"),
+        resp("RPUSH", "q", *(f"A{number}" for number in range(100, 300))),
+        resp("EVAL", "redis.call('set', KEYS[1], 'A119')", "1", "A118"),
+        post("/A118", "<a/>", "Content-Type: text/xml\r\n"),
+    ]
+    assert all("A118" in record(request).text for request in whole + cut)
+    assert [request for request in whole + cut if record(request).is_text_whole] == whole
+    assert all("…" in record(request).text for request in cut)
+    assert record(whole[0]).shape.startswith("INSERT INTO t (address_line_0, ")
+    assert not record(resp("SET", "k", "v"), keeps_values=False).is_text_whole
+    assert not record(resp("SET", "k", SECRET), passwords=[SECRET]).is_text_whole
+
+
+def test_result_is_whole_unless_a_value_is_missing():
+    row = pg_columns(a=25) + pg("D", pg_values(b"x"))
+    records = [
+        record("TABLE t", READY + row + pg("C", "SELECT 1") + READY),
+        record("TABLE t", READY + row * 2 + pg("C", "SELECT 2") + READY),
+        record("TABLE t; END", READY + row + pg("C", "SELECT 1") + pg("C", "COMMIT") + READY),
+        record(resp("EXEC"), b"*2\r\n+A118\r\n-ERR no\r\n"),
+        record(post("/", ""), b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: 1\r\n\r\nx"),
+    ]
+    assert [each.result for each in records] == ["1 row: x", "2 rows: x …", "COMMIT …", "ERR no …", "200 OK …"]
+    assert [each for each in records if each.is_result_whole] == records[:1]
+
+
+def test_id_in_binary_data_is_shown():
+    job = pickle.dumps({"order": "order118"})
+    requests = [
+        f"INSERT INTO t VALUES ('\\x{job.hex()}'::bytea)",
+        STARTUP
+        + pg("P", "", "INSERT INTO t VALUES ($1)", struct.pack("!hi", 1, 17))
+        + execute("", job, is_binary=True),
+        b"PUT / HTTP/1.1\r\nContent-Type: application/octet-stream\r\nContent-Length: %d\r\n\r\n%b" % (len(job), job),
+    ]
+    for request in requests:
+        assert "order118" in record(request).text
+        assert not record(request).is_text_whole
+
+
+def test_settled_write_names_its_transaction_and_is_counted_once():
+    recorder = begin("DELETE FROM t", "SAVEPOINT s", "DELETE FROM t", "ROLLBACK TO s")
+    commit(recorder)
+    records = recorder.talk(pg("Q", "DELETE FROM t"), pg("C", "DELETE 1") + READY)
+    assert [each.transaction for each in records] == [1, 1, 1, 1, 1, 1, 0]
+    fates = [(each.fate, each.settled_by) for each in records if each.fate]
+    assert fates == [("committed", 6), ("rolled-back", 5), ("committed", 7)]
+    assert records[1].ended_us < records[1].settled_us == records[5].ended_us
+    known = RequestGroups()
+    for event in recorder.events:
+        known = with_requests(known, event, {})
+    assert sum(group.count for group in known.groups.values()) == len(records)
+
+
+def test_write_is_in_doubt_only_if_a_commit_may_have_arrived():
+    fatal = pg_error("shutting down", "FATAL")
+    expected = {
+        (): "abandoned",
+        (pg("Q", "ROLLBACK"),): "abandoned",
+        (pg("Q", "DELETE FROM u"),): "abandoned",
+        (pg("Q", "DELETE FROM u"), fatal): "rolled-back",
+        (pg("Q", "COMMIT"),): "unknown",
+        (pg("Q", "COMMIT"), fatal): "unknown",
+        (b"garbage",): "unknown",
+    }
+    for ending, fate in expected.items():
+        recorder = begin("DELETE FROM t")
+        recorder.talk(*ending)
+        assert recorder.close()[1].fate == fate, ending
+
+
+def test_forgotten_write_or_savepoint_gives_an_unknown_fate(monkeypatch):
+    monkeypatch.setattr(transaction, "OPEN_WRITES_MAX", 2)
+    monkeypatch.setattr(postgres_fates, "_SAVEPOINTS_MAX", 2)
+    records = commit(begin(*["DELETE FROM t"] * 3))
+    assert [each.fate for each in records[1:4]] == ["unknown", "committed", "committed"]
+    records = commit(begin("SAVEPOINT a", "DELETE FROM t", "SAVEPOINT b", "SAVEPOINT c", "ROLLBACK TO a"))
+    assert records[2].fate == "unknown"
+
+
+def test_undecoded_connection_is_counted_once_unless_it_hides_no_work():
+    tls = b"\x16\x03\x01"
+    cancellation = struct.pack("!iiq", 16, 80877102, 0)
+    for source, data, count in (
+        ("n2", [tls] * 3, 1),
+        (ALL_CLIENTS, [tls], 0),
+        ("n2", [cancellation], 0),
+        ("n2", [], 0),
+    ):
+        recorder = Recorder(source=source)
+        recorder.talk(*data)
+        recorder.reader.read_received(b"", 9)
+        recorder.close()
+        assert recorder.count("undecoded") == count
+
+
+def test_old_repro_still_matches_a_corrected_shape():
+    sent = {
+        "SET a = ?-?": [pg("Q", "UPDATE t SET a = 1e-3")],
+        "DELETE c */ FROM t": [pg("Q", "DELETE /* a /* b */ c */ FROM t")],
+        "DELETE FROM t": [parse("", "DELETE FROM t RETURNING a") + execute(""), b"", pg("E", "", bytes(4)) + SYNC],
+    }
+    for pattern, data in sent.items():
+        recorder = begin()
+        recorder.talk(*data)
+        assert Pattern(pattern).matches_in_old_repro(recorder.writes[-1])
+        assert not Pattern(pattern).matches(recorder.writes[-1])
