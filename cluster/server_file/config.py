@@ -73,7 +73,7 @@ def parse_server_file(
     if errors := SchemaCheck(document, FileTable, errors_max=1).errors:
         raise ServerFileError(path, *errors[0])
     root = msgspec.convert(document, FileTable)
-    groups = resolve_inheritance(path, root.server, document["server"])
+    groups = resolve_inheritance(path, root.server, document["server"], logs_values=root.request_values)
     workload = parse_choice(root.workload, (*workloads, NO_WORKLOAD), path, "workload")
     add_setup_steps(path, groups, root)
     constants = build_constants(text, _resolve_params(path, root.param, params or {}), host or {})

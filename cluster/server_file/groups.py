@@ -47,7 +47,7 @@ class Group(NamedTuple):
 
 
 def resolve_inheritance(
-    path: str, tables: Mapping[str, ServerTable], written: Mapping[str, Collection[str]]
+    path: str, tables: Mapping[str, ServerTable], written: Mapping[str, Collection[str]], *, logs_values: bool
 ) -> dict[str, Group]:
     """Return the groups by name. `written` lists the keys that the file sets in each table."""
     if len(tables) > SERVERS_MAX:
@@ -61,7 +61,8 @@ def resolve_inheritance(
             preset = parse_choice(tables[name].preset, PRESETS, path, f"server.{name}.preset")
             if bases[name] or tables[name].address:
                 raise groups[name].error("preset", "does not apply with `extends` or `address`; remove one of them")
-            table = _inherit(PRESETS[preset].table, replace(tables[name], preset=preset), written[name])
+            defaults = PRESETS[preset].build_table(logs_values=logs_values)
+            table = _inherit(defaults, replace(tables[name], preset=preset), written[name])
             groups[name] = Group(path, name, table)
         for base in bases[name]:
             groups[name] = Group(path, name, _inherit(groups[base].table, tables[name], written[name]))

@@ -8,12 +8,20 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.server_file.tables import ReadyTable, ServerTable
 
 
 class Preset(NamedTuple):
     table: ServerTable
     url: str  # the template of `{NAME.url}`
+    quiet_args: tuple[str, ...] = ()  # keep the values of requests out of the log
+
+    def build_table(self, *, logs_values: bool) -> ServerTable:
+        if logs_values:
+            return self.table
+        return replace(self.table, command=(*self.table.command, *self.quiet_args))
 
 
 _POSTGRES = ServerTable(
@@ -57,6 +65,10 @@ _REDIS = ServerTable(
     ready=ReadyTable(tcp="127.0.0.1:{client}", send="PING\r\n", expect="PONG|NOAUTH"),
 )
 PRESETS: Final = {
-    "postgres": Preset(_POSTGRES, "postgresql://postgres@127.0.0.1:{client.proxy}/postgres"),
+    "postgres": Preset(
+        _POSTGRES,
+        "postgresql://postgres@127.0.0.1:{client.proxy}/postgres",
+        quiet_args=("-c", "log_min_error_statement=panic", "-c", "log_error_verbosity=terse"),
+    ),
     "redis": Preset(_REDIS, "redis://127.0.0.1:{client.proxy}"),
 }
