@@ -33,6 +33,7 @@ from cluster.runtime.platform.system import usable_core_count
 from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
 from cluster.session.history_input import source_name
 from cluster.telemetry.verdict import ExitCode
+from cluster.text.input_files import RECORDING_MAGIC, starts_with
 from cluster.text.input_limits import MIB
 from cluster.text.plaintext import mask_controls
 from tui.cli.debug.check_progress import ProgressPrinter
@@ -64,7 +65,8 @@ HISTORY is a file, or - for standard input. Formats:
   jepsen-log   INFO  jepsen.util - 4  :invoke  :write  1
 
 Recordings from `faultline live --record` and Jepsen's history.edn, history.txt and jepsen.log are accepted
-unchanged, as are arrays of records, UTF-16 and gzip.
+unchanged, as are arrays of records, UTF-16 and gzip. For an application's recording, the report also lists the
+recorded results of its checks, which do not affect the exit code.
 
 \b
 Each operation has two records: invoke, then one of these results:
@@ -271,7 +273,20 @@ def _check_history(
     with translate_errors(source):
         if not as_json:
             _print_report(source, report, width, is_one_of_several=is_one_of_several)
-        return _Checked(report.verdict.exit_code, word, _build_json_report(report) if as_json else {})
+        document = _build_json_report(report) if as_json else {}
+    if _is_recording(history):
+        from tui.cli.debug.check_recorded import format_recorded_checks, read_recorded_checks  # slow to import
+
+        checks = read_recorded_checks(history)
+        if checks and as_json:
+            document["recorded_checks"] = [check._asdict() for check in checks]
+        elif checks:
+            _print_lines(format_recorded_checks(source, checks))
+    return _Checked(report.verdict.exit_code, word, document)
+
+
+def _is_recording(path: str) -> bool:
+    return path != "-" and starts_with(path, RECORDING_MAGIC)
 
 
 def _build_json_report(report: RegisterReport | WorkloadReport) -> dict[str, Any]:
