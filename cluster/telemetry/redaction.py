@@ -16,10 +16,12 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from cluster.commands.script import ScriptLine
+from cluster.server_file.log_secrets import LogMasker, mask_output
 from cluster.server_file.passwords import MASK, is_ordinary, mask_passwords, mask_sentence
 from cluster.telemetry.check_output import Excerpt
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
 from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.traffic import STDERR_CHARS_MAX, MessagesLogged, RequestsLogged, StderrLine
@@ -33,14 +35,24 @@ _TEXT_FIELDS = {
     *("condition", "crash_details", "event", "point", "notes", "state_gaps", "state_notes", "warnings"),
     *("emptied", "incomplete_invariants", "invariant_mistakes", "key_notes", "unusable_code"),
 }
+# The fields that can quote a program's output. No run takes its input from them, so a wrong guess changes no result.
+_OUTPUT_FIELDS = {
+    *("action_failures", "answer", "crash_details", "dead_thread", "description", "detail", "evidence", "hint"),
+    *("message", "notes", "reason", "stopped_by", "text", "vacuous_reason", "warnings", "witness"),
+}
 _IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
 _JSON_STRING = re.compile(r'"((?>[^"\\]|\\.)*+)("?)')  # a truncated value has no closing quote
 
 
 class Redactor:
-    """Use one instance for a whole run, because it numbers the values that would have the same mask."""
+    """Use one instance for a whole run, because it numbers the values that would have the same mask.
 
-    def __init__(self, secrets: Sequence[str], *, masks_commands: bool = False) -> None:
+    If the run `is_application`, its programs handle secrets that nobody has declared, so likely ones are masked too.
+    """
+
+    def __init__(self, secrets: Sequence[str], *, masks_commands: bool = False, is_application: bool = False) -> None:
+        self._is_application = is_application
+        self._logs = defaultdict[str, LogMasker](LogMasker)  # by node
         self._secrets = secrets
         self._command_secrets = secrets if masks_commands else ()  # a server's command arrives without its passwords
         self._distinctive = [secret for secret in secrets if not is_ordinary(secret)]
@@ -48,22 +60,44 @@ class Redactor:
 
     def redact(self, item: T) -> T:
         """Return a masked copy of a struct, or of a sequence of structs."""
-        return cast(T, self._visit(item, "")) if self._secrets else item
+        return cast(T, self._visit(item, "")) if self._secrets or self._is_application else item
+
+    def redact_error(self, message: str) -> str:
+        return self._mask_undeclared(mask_sentence(message, self._secrets))
 
     def _visit(self, value: Any, field: str) -> Any:
         match value:
             case str():
-                return mask_sentence(value, self._secrets) if field in _TEXT_FIELDS else value
+                text = mask_sentence(value, self._secrets) if field in _TEXT_FIELDS else value
+                return self._mask_undeclared(text) if field in _OUTPUT_FIELDS else text
+            case int() | float() | None:  # most values, which need not try every case
+                return value
+            case msgspec.Struct():
+                return self._visit_struct(value)
+            case tuple() if field == "log_tail" and self._is_application:
+                log = LogMasker()
+                return tuple(log.mask(mask_sentence(line, self._secrets)) for line in value)
+            case dict() if field == "read_values":
+                return {text and self._number(text, self._visit(text, "value")): count for text, count in value.items()}
+            case dict():
+                return {key: self._visit(item, field) for key, item in value.items()}
+        return type(value)(self._visit(item, field) for item in value) if type(value) in (tuple, list) else value
+
+    def _visit_struct(self, value: msgspec.Struct) -> msgspec.Struct:
+        match value:
+            case HistoryLine() | StateReported() if not self._secrets:
+                return value
             case FaultBegan() | ScriptLine() | MessagesLogged():  # a server's packets are logged without their data
                 return value
             case RequestsLogged():  # the decoders have masked them
                 return value
-            case StderrLine(text=text):  # a mask can be longer than its secret, and readers reject an oversized event
-                return replace(value, text=mask_passwords(text, self._secrets)[: max(len(text), STDERR_CHARS_MAX)])
+            case StderrLine():
+                return self._mask_log_line(value)
             case Excerpt():
                 return replace(value, head=self._mask_lines(value.head), tail=self._mask_lines(value.tail))
             case ServerInfo():
-                return replace(value, command=mask_passwords(value.command, self._command_secrets))
+                command = mask_passwords(value.command, self._command_secrets)
+                return replace(value, command=self._mask_undeclared(command)[:LINE_CHARS_MAX])
             case HistoryLine():
                 return self._mask_history(value)
             case StateReported():
@@ -72,13 +106,17 @@ class Redactor:
                     for name, text in value.fields.items()
                 }
                 return replace(value, fields=fields, log=self._visit(value.log, ""))
-            case msgspec.Struct():
-                return replace(value, **{name: self._visit(item, name) for name, item in asdict(value).items()})
-            case dict() if field == "read_values":
-                return {text and self._number(text, self._visit(text, "value")): count for text, count in value.items()}
-            case dict():
-                return {key: self._visit(item, field) for key, item in value.items()}
-        return type(value)(self._visit(item, field) for item in value) if type(value) in (tuple, list) else value
+        return replace(value, **{name: self._visit(item, name) for name, item in asdict(value).items()})
+
+    def _mask_undeclared(self, text: str) -> str:
+        return mask_output(text) if self._is_application else text
+
+    def _mask_log_line(self, line: StderrLine) -> StderrLine:
+        text = mask_passwords(line.text, self._secrets)
+        if self._is_application:
+            text = self._logs[line.node].mask(text)
+        # A mask can be longer than its secret, and readers reject an oversized event.
+        return replace(line, text=text[: max(len(line.text), STDERR_CHARS_MAX)])
 
     def _mask_lines(self, lines: Sequence[str]) -> tuple[str, ...]:
         return tuple(mask_passwords(line, self._secrets) for line in lines)

@@ -97,11 +97,12 @@ class UserNodeLab(Lab):
             spec, resources, event_hub, children, tasks, lambda line: record_history(self._redactor.redact(line))
         )
         self.target = self.launcher.target
-        self._redactor: Redactor = Redactor(self.target.servers[0].masked if self.target.servers else ())
+        self._is_application = kind_of(self.options.servers).is_application
+        passwords = self.target.servers[0].masked if self.target.servers else ()
+        self._redactor: Redactor = Redactor(passwords, is_application=self._is_application)
         event_hub.redact = self._redactor.redact
         self._log_offsets = children.log_offsets
         self._record_event = record_event
-        self._is_application = kind_of(self.options.servers).is_application
         self.router = RouterLink(self._handle_router_report)
         self.workload.send_rate = self.router.send
         self._paused: tuple[str, ...] = ()

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 from cluster.external.servers.commands import COMMAND_RUNNER
+from cluster.server_file.log_secrets import LogMasker
 from cluster.server_file.model import Check
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.check_output import CheckOutput, Decline, Excerpt
@@ -67,14 +68,15 @@ def build_excerpt(data: bytes, passwords: Sequence[str]) -> Excerpt:
     if len(data) >= _OUTPUT_BYTES_MAX and text.strip():
         text += "…\n[the rest was discarded]"  # the ellipsis also lets a password that was cut in two be masked
     lines = [line for line in mask_passwords(text, passwords).splitlines() if line.strip()]
-    head = tuple(map(_clean_line, lines[:_HEAD_LINES]))
+    log = LogMasker()
+    head = tuple(_clean_line(line, log) for line in lines[:_HEAD_LINES])
     rest = lines[_HEAD_LINES:]
-    tail = tuple(map(_clean_line, rest[-_TAIL_LINES:]))
+    tail = tuple(_clean_line(line, log) for line in rest[-_TAIL_LINES:])
     return Excerpt(head, len(rest) - len(tail), tail, has_traceback="Traceback (most recent call last):" in lines)
 
 
-def _clean_line(line: str) -> str:
-    line = line.expandtabs().rstrip()
+def _clean_line(line: str, log: LogMasker) -> str:
+    line = log.mask(line).expandtabs().rstrip()
     if len(line) > _LINE_CHARS_MAX:
         line = f"{line.lstrip()[:_LINE_CHARS_MAX]}…"
     return mask_controls(line)

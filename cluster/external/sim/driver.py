@@ -40,7 +40,6 @@ from cluster.external.sim.servers.run import ServerRun
 from cluster.external.sim.servers.variants import apply_params
 from cluster.external.sim.setup import ProgramSetup
 from cluster.processes.limits import describe_full_disk, describe_limit_error
-from cluster.server_file.passwords import mask_sentence
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
@@ -102,22 +101,21 @@ def run_program(
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with _keep_interrupt(), TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
-        passwords = launcher.kind.list_passwords()
-        redact = Redactor(passwords).redact
-        forward = None if listener is None else lambda item: listener(redact(item))
+        redactor = Redactor(launcher.kind.list_passwords(), is_application=launcher.kind.is_application)
+        forward = None if listener is None else lambda item: listener(redactor.redact(item))
         run = (MessageRun if launcher.servers is None else ServerRun)(launcher, setup, forward, outputs, watch)
         try:
             outcome = run.run(Path(data_dir))
             if outcome.findings and (full_disk := describe_full_disk(data_dir)):  # the host failed, not the program
                 raise EnvironmentFailed(full_disk)
-            return redact(outcome)
+            return redactor.redact(outcome)
         except NodeRefused as error:
-            raise UsageError(mask_sentence(str(error), passwords)) from None
+            raise UsageError(redactor.redact_error(str(error))) from None
         except (UsageError, EnvironmentFailed) as error:  # it may quote a value or a state
-            error.args = tuple(mask_sentence(each, passwords) if isinstance(each, str) else each for each in error.args)
+            error.args = tuple(redactor.redact_error(each) if isinstance(each, str) else each for each in error.args)
             raise
         except OSError as error:
-            reason = describe_limit_error(error) or mask_sentence(str(error), passwords)
+            reason = describe_limit_error(error) or redactor.redact_error(str(error))
             raise EnvironmentFailed(f"the simulator failed in seed {setup.seed}: {reason}") from error
         except Exception as error:
             error.add_note(f"in seed {setup.seed}")

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.external.targets import kind_of
 from cluster.server_file.arguments import is_address
+from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_credentials, mask_sentence, mask_source_code
 from cluster.server_file.placeholders import expand_constants
@@ -59,6 +60,8 @@ def read_server_file(file: ServerFile | None) -> dict[str, str]:
         return {}
     secrets = kind_of(file).list_secrets()
     text = mask_credentials(Path(file.path).read_text("utf-8", "replace"), secrets)
+    if file.is_application:
+        text = mask_output(text)
     sources = {f"Server file: {os.path.basename(file.path)}": text}
     words = [word for server in file.servers if server.client for word in server.client.command]
     words += [part.strip("\"'") for word in words for part in word.split()]  # as in `sh -c COMMAND`

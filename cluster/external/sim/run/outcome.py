@@ -18,6 +18,7 @@ from cluster.external.application.recovery import RECOVERY_MAX_US
 from cluster.external.sim.run.reach import Situation
 from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
+from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.check_output import CheckOutput
 from cluster.telemetry.events import Event
@@ -179,8 +180,10 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         return next((each for each in (*self.findings, self.undecided) if each and each.kind == kind), None)
 
 
-def name_crash(evidence: str, secrets: Sequence[str]) -> str:
+def name_crash(evidence: str, secrets: Sequence[str], *, is_application: bool = False) -> str:
     """Return the first words of a server's error, so that a long search can tell a rare crash from a common one."""
+    if is_application:
+        evidence = mask_output(evidence)
     # IDs, numbers, paths and the count in parentheses differ between runs of one bug.
     error = re.sub(r"\([^()]*\)", "", mask_passwords(evidence.partition(": ")[2], secrets))
     words = [word for word in re.findall(r"[\w/]+", error) if word.isalpha()]

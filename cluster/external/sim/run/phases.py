@@ -492,8 +492,10 @@ class Run(ABC):
                 for (kind, code), text in self._problems.items()
                 if name == PROTOCOL and kind is control.ProblemKind.VIOLATION
             ]
-            is_named = name == NO_CRASHES and self._setup.is_explored
-            code = name_crash(check.evidence, self._launcher.kind.list_secrets()) if is_named else ""
+            code = ""
+            if name == NO_CRASHES and self._setup.is_explored:
+                target = self._launcher.kind
+                code = name_crash(check.evidence, target.list_secrets(), is_application=target.is_application)
             findings += problems or [Finding(name, code, check.evidence, output=check.output)]
         if violation := revisions.violation:  # last, because a lost write or a stale read also has a wrong revision
             findings.append(Finding(revisions.name, "", violation.status.evidence, violation.witness))

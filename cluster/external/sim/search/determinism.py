@@ -18,6 +18,7 @@ from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Output, ProgramOutcome, RunListener, format_hang
 from cluster.external.sim.run.state_options import StateOptions
 from cluster.external.targets import TargetKind
+from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.passwords import mask_passwords
 
 _SHOWN_BYTES_MAX = 200
@@ -106,7 +107,7 @@ def _decode_packet(output: Output, secrets: tuple[str, ...]) -> Output:
     text = f"{kind} on socket {socket}"
     if kind in ("data", "datagram", "stdout"):
         payload = mask_passwords(a2b_base64(words[1]).decode(errors="surrogateescape"), secrets)
-        words = [repr(payload.encode(errors="surrogateescape")).removeprefix("b")]
+        words = [repr(mask_output(payload).encode(errors="surrogateescape")).removeprefix("b")]
     return output._replace(line=" ".join((text, *words)).encode())
 
 

@@ -111,10 +111,11 @@ def _confirm_fix(program: Program, repro: ProgramRepro, sweep: Sweep) -> Program
 
 
 def _mask_crash_code(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> ProgramRepro:
-    """In format 11, the code of a crash has the words of any secret in its error, so no replay would match it."""
+    """In an older repro, the code of a crash can have the words of a secret, so no replay would match it."""
     if repro.finding.check != NO_CRASHES or not repro.setup.is_explored or outcome.find(repro.finding.kind):
         return repro
-    code = name_crash(repro.finding.evidence, program.launcher.kind.list_secrets())
+    target = program.launcher.kind
+    code = name_crash(repro.finding.evidence, target.list_secrets(), is_application=target.is_application)
     return replace(repro, finding=replace(repro.finding, code=code))
 
 
