@@ -160,20 +160,23 @@ def _select_by_requests(
         return linked[:_FAULTS_MAX]
     if marking := [fault for fault in closest if links[fault] is Link.LEFT_MARK]:
         return marking[:1]
+    if choice.find_race(faults=()):  # it needs no fault, so any fault would only distract
+        return []
     interrupting = [each for each in timely if choice.is_interrupted_by(each) and focus.rate(each) <= Rating.DIRECT]
     destructive = [each for each in timely if focus.rate(each) is Rating.DESTRUCTIVE]
     at_writes = [fault for fault in closest if links[fault] is Link.STRUCK_WRITE]
-    return interrupting or destructive or at_writes[:_FAULTS_MAX] or timely
+    return interrupting or destructive or at_writes[:1] or timely
 
 
 def _name_struck_request(fault: Fault, request_lines: Sequence[StoryLine]) -> None:
-    """Let a fault's line name its request, unless that is the previous line."""
+    """Reword a fault's line if its request is not the previous line."""
     earlier = sorted((line for line in request_lines if line.at_us <= fault.line.at_us), key=_order_line)
     if fault.request is None or (earlier and earlier[-1].request == fault.request):
         return
-    label = label_request(fault.request, "")
-    text = fault.line.text.replace(BEFORE_RESPONSE, f"{BEFORE_RESPONSE} to `{label}`")
-    fault.line = replace(fault.line, text=text)
+    moment = ""
+    if any(line.request == fault.request for line in request_lines):
+        moment = f" {BEFORE_RESPONSE} to `{label_request(fault.request, '')}`"
+    fault.line = replace(fault.line, text=fault.line.text.replace(f" {BEFORE_RESPONSE}", moment))
 
 
 def _describe_fault(fault: Fault, focus: Focus, proof: Sequence[StoryLine]) -> Iterator[StoryLine]:

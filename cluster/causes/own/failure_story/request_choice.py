@@ -20,7 +20,7 @@ from cluster.telemetry.traffic import RequestRecord
 
 REQUESTS_MAX: Final = 8  # most take two rows, and the story must fit on a screen
 _NAMED_MAX = 6  # leaves room for the requests around a fault
-_SEQUELS_MAX = 2
+_UNNAMED_MAX = 2  # an acknowledgement or a change of status rarely takes more requests
 _HANDLING_US: Micros = 250 * MS  # a program that has just sent or received an ID is probably still working on it
 
 
@@ -28,7 +28,7 @@ class Link(IntEnum):
     """How the requests connect a fault with the failure, the closest first."""
 
     STRUCK_TRAIL = auto()  # it struck a request about the ID
-    STRUCK_HANDLER = auto()  # it struck a program that was working on the ID
+    STRUCK_HANDLER = auto()  # it struck a program that was working on the ID, or such a request failed meanwhile
     LEFT_MARK = auto()  # it opened a race, or the write that it struck never succeeded again
     STRUCK_WRITE = auto()
     NONE = auto()
@@ -46,15 +46,14 @@ class RequestChoice:
             self._races = [race for race in self._races if any(each in trail.named for each in race.requests)]
 
     def rate(self, fault: Fault) -> Link:
-        struck = fault.request
         # A pause loses nothing, so it is no likelier at one of the ID's requests than between them.
-        if struck in self._trail.related and fault.verb != "pause":
+        if fault.request in self._trail.related and fault.verb != "pause":
             return Link.STRUCK_TRAIL
         if self._has_struck_handler(fault):
             return Link.STRUCK_HANDLER
         if list_lockout(self._requests, fault) or any(_has_opened(fault, race) for race in self._races):
             return Link.LEFT_MARK
-        if struck and struck.access != "read":
+        if fault.has_struck_write:
             return Link.STRUCK_WRITE
         return Link.NONE
 
@@ -65,7 +64,7 @@ class RequestChoice:
             is_handling = request.ended_us <= fault.line.at_us <= request.ended_us + _HANDLING_US
             if is_handling and request.source in fault.line.nodes:
                 return True
-            if request.loss and request.sent_us <= fault.line.at_us <= request.ended_us:
+            if _has_failed_during(request, fault):
                 return True
         return False
 
@@ -82,7 +81,7 @@ class RequestChoice:
 
     def choose(self, faults: Sequence[Fault]) -> list[RequestRecord]:
         """Return the requests to show beside `faults`, of which the likeliest is first."""
-        chosen = {fault.request for fault in faults if fault.request}
+        chosen = {fault.request for fault in faults if fault.request and not self._has_struck_other_work(fault)}
         race = self.find_race(faults)
         chosen.update(race.requests if race else self.named)
         for fault in faults[:1]:
@@ -93,21 +92,56 @@ class RequestChoice:
                     chosen.add(request)
         return sorted(chosen, key=lambda each: each.id)
 
+    def _has_struck_other_work(self, fault: Fault) -> bool:
+        """A crash ends all of a worker's jobs. If it struck another job's request, that one would pass for the ID's."""
+        return fault.verb == "crash" and self.rate(fault) is Link.STRUCK_HANDLER
+
     def _list_extras(self, fault: Fault) -> list[RequestRecord]:
-        writes = [each for each in self._trail.related if each.may_write and each not in self._trail.named]
-        sequels = [each for each in writes if each.sent_us > fault.line.at_us][:_SEQUELS_MAX]
+        unnamed = [each for each in self._trail.related if each.may_write and each not in self._trail.named]
+        earlier = [each for each in unnamed if each.sent_us <= fault.line.at_us]
+        later = [each for each in unnamed if each.sent_us > fault.line.at_us]
+        extras = [*self._list_casualties(fault)[-1:], *later[:_UNNAMED_MAX]]
+        if self._has_struck_other_work(fault):
+            return extras + earlier[-_UNNAMED_MAX:]
         if self.is_interrupted_by(fault) or self.rate(fault) is Link.STRUCK_TRAIL:
-            return sequels  # the requests with the ID already show what the fault did
-        return [*sequels, *list_around(self._requests, fault)]
+            return extras  # the requests with the ID already show what the fault did
+        return [*extras, *list_around(self._requests, fault)]
+
+    def _list_casualties(self, fault: Fault) -> list[RequestRecord]:
+        """Return the failed requests behind a failed request with the ID, which show why a server returned 500."""
+        casualties = []
+        for outer in self.named:
+            if not _has_failed_during(outer, fault):
+                continue
+            for inner in self._requests:
+                is_within = inner.source == outer.target and outer.sent_us <= inner.sent_us <= outer.ended_us
+                if is_within and _has_failed_during(inner, fault):
+                    casualties.append(inner)
+        return casualties
 
 
 def _select_named(named: Sequence[RequestRecord]) -> list[RequestRecord]:
     # A read after the last write only shows the damage again.
     last_us = max((max(each.sent_us, each.ended_us) for each in named if each.may_write), default=sys.maxsize)
-    timely = [each for each in named if each.sent_us <= last_us]
-    # Writes say more than reads. A call hides what it does, and a refused attempt has done nothing.
-    timely.sort(key=lambda each: (not each.may_write, each.access == "call", each.is_error))
-    return sorted(timely[:_NAMED_MAX], key=lambda each: each.id)
+    results: dict[str, str] = {}
+    ranks = {}
+    for request in named:
+        if request.sent_us > last_us:
+            break
+        # Writes say more than reads, unless a read's result has changed: a retry then takes another path.
+        has_changed = results.get(request.text, request.result) != request.result
+        results[request.text] = request.result
+        is_dull = not request.may_write and not has_changed
+        # A call hides what it does, and a refused attempt has done nothing.
+        is_refused = request.is_error and request.fate == "rolled-back"
+        ranks[request] = (is_dull, request.access == "call", is_refused)
+    best = sorted(ranks, key=ranks.__getitem__)[:_NAMED_MAX]
+    return sorted(best, key=lambda each: each.id)
+
+
+def _has_failed_during(request: RequestRecord, fault: Fault) -> bool:
+    has_failed = request.is_error or bool(request.loss)
+    return has_failed and request.sent_us <= fault.ended_us and fault.line.at_us <= request.ended_us
 
 
 def _has_opened(fault: Fault, race: Race) -> bool:

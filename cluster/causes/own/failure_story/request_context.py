@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from cluster.causes.own.failure_story.request_wording import SLOW_US
-from cluster.causes.own.failure_story.suspects import Fault
+from cluster.causes.own.failure_story.suspects import Fault, is_begin
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.traffic import RequestRecord
 
@@ -99,12 +99,9 @@ def list_lockout(requests: Sequence[RequestRecord], fault: Fault) -> list[Reques
 
 
 def _list_nearby(requests: Sequence[RequestRecord], fault: Fault) -> list[RequestRecord]:
-    near = []
-    for request in requests:
-        only_begins = request.access == "control" and request.transaction == request.id
-        if fault.line.at_us - _NEARBY_US <= request.sent_us <= fault.ended_us + _NEARBY_US and not only_begins:
-            near.append(request)
-    return near
+    first_us = fault.line.at_us - _NEARBY_US
+    last_us = fault.ended_us + _NEARBY_US
+    return [each for each in requests if first_us <= each.sent_us <= last_us and not is_begin(each)]
 
 
 def _list_rivals(work: Sequence[RequestRecord], during: Sequence[RequestRecord]) -> Iterator[RequestRecord]:

@@ -36,7 +36,7 @@ def find_trail(evidence: str, requests: Sequence[RequestRecord]) -> Trail:
     word, telling = find_id(evidence, requests)
     related = set(telling)
     aliases = {alias for each in telling for alias in LONG_ID.findall(f"{each.text} {each.result}")}
-    similar = list_similar_ids(word, telling[0], requests)[:_SAME_SHAPE_MAX] if telling else []
+    similar = list_similar_ids(word, telling, requests)[:_SAME_SHAPE_MAX]
     for alias in aliases:
         found = [each for each in requests if alias in each.text or alias in each.result]
         # A worker's own name is a UUID too, but it is in many requests, or in those about other IDs.
@@ -87,8 +87,11 @@ def find_word(text: str, word: str) -> int:
     return found.start() if found else -1
 
 
-def list_similar_ids(word: str, example: RequestRecord, requests: Sequence[RequestRecord]) -> list[str]:
-    """Return the IDs that differ from `word` only in their digits, from the other requests of the example's shape."""
+def list_similar_ids(word: str, named: Sequence[RequestRecord], requests: Sequence[RequestRecord]) -> list[str]:
+    """Return the IDs that differ from `word` only in their digits, from requests like the first that sent it."""
+    example = next((each for each in named if has_id(each.text, word)), None)
+    if example is None:
+        return []
     digit = r"[0-9a-f]" if re.search(r"\d[a-f]", word) else r"\d"
     template = re.sub(digit, lambda _: digit, re.escape(word))
     pattern = re.compile(rf"\b{template}\b")

@@ -25,7 +25,7 @@ def describe_coverage(records: StoryRecords, trail: Trail, shown: Sequence[Reque
     if count < total:
         sentences.append(f"These include {count} of the {total} requests found with {trail.id}.")
     if gap := _describe_gap(records):
-        sentences.append(f"More requests may have {trail.id}: {gap}.")
+        sentences.append(f"Other requests may have {trail.id}, since {gap}.")
     return " ".join(sentences) or f"These include all requests with {trail.id}."
 
 
@@ -38,7 +38,7 @@ def _describe_gap(records: StoryRecords) -> str:
     if records.has_undecoded_traffic or records.has_pushed_data:
         return "some traffic was not decoded"
     if not all(map(_is_whole, requests)):
-        return "some values were cut, masked or binary"
+        return "some values are cut or hidden"
     return ""
 
 
@@ -52,7 +52,7 @@ def describe_missing(records: StoryRecords, trail: Trail, names: Mapping[str, st
         return ""
     requests = list(records.requests.values())
     writes = [each for each in requests if each.may_write]
-    siblings = list_similar_ids(trail.id, trail.named[0], requests)[:_SIBLINGS_MAX]
+    siblings = list_similar_ids(trail.id, trail.named, requests)[:_SIBLINGS_MAX]
     counts = Counter[str]()
     examples: dict[str, tuple[str, RequestRecord]] = {}
     for sibling in siblings:

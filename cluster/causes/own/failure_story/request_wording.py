@@ -16,7 +16,12 @@ _TEXT_CHARS_MAX = 90
 _RESULT_CHARS_MAX = 50
 _LABEL_CHARS_MAX = 30
 _HASH_CHARS = 6  # enough to tell tokens apart
-_COLUMNS = re.compile(r"(?i)^select\s.*?\sfrom\b")
+# A statement's values say more than its lists of columns, so these go first.
+_COLUMN_LISTS = (
+    re.compile(r"(?i)(?<=^select ).*?(?= from )"),
+    re.compile(r"(?i)(?<= returning ).*"),
+    re.compile(r"(?i)(?<=\()[^()]*(?=\) values )"),
+)
 
 
 def label_request(request: RequestRecord, followed_id: str) -> str:
@@ -74,15 +79,20 @@ def abridge(text: str, chars_max: int, followed_id: str) -> str:
         return found[0] if found[0] == followed_id else f"{found[0][:_HASH_CHARS]}…"
 
     text = LONG_ID.sub(shorten_other_id, text)
-    if len(text) > chars_max:
-        text = _COLUMNS.sub("SELECT … FROM", text)
+    for columns in _COLUMN_LISTS:
+        shorter = columns.sub("…", text)
+        if len(text) > chars_max and has_id(shorter, followed_id) == has_id(text, followed_id):
+            text = shorter
     if len(text) <= chars_max:
         return text
     index = find_word(text, followed_id) if followed_id else -1
     if index + len(followed_id) < chars_max:
         return f"{text[: chars_max - 1]}…"
     half = chars_max // 2
-    start = max(half, index - half // 2)
-    end = index + len(followed_id) + half // 3
-    ellipsis = "…" if end < len(text) else ""
-    return f"{text[: half - 1]}…{text[start:end]}{ellipsis}"
+    # Cut between words, since half a word can look like another ID.
+    head = text[: min(half, index)].rsplit(" ", 1)[0]
+    lead = text[max(len(head), index - half // 2) : index].split(" ", 1)[-1]
+    rest = text[index + len(followed_id) :]
+    if len(rest) > half // 3:
+        rest = rest[: half // 3].rsplit(" ", 1)[0] + "…"
+    return f"{head} … {lead}{followed_id}{rest}"

@@ -52,6 +52,7 @@ class RequestStory:
             if request in lockout[:1]:
                 line = replace(line, text=f"{line.text}, and the same {format_count(len(lockout) - 1, 'more time')}")
             lines.append(replace(line, fault=began.get(line.at_us, 0)))
+        lines.sort(key=lambda line: (line.at_us, line.requested_us < line.at_us))  # at one instant, answers are last
         remarks = []
         if race := self.choice.find_race(faults):
             remarks.append(self._describe_race(race))
@@ -73,8 +74,9 @@ class RequestStory:
         meanwhile = [each for each in shown if request.id < each.id and each.sent_us <= request.ended_us]
         has_waited = self._has_waited(request, meanwhile)
         # A request that leads to others must precede them, so only its duration can show that its result came later.
-        has_led_on = any(each.source == request.target for each in meanwhile)
-        text = describe_exchange(request, self.trail.id, shows_duration=has_waited or has_led_on)
+        is_nesting = any(each.source == request.target for each in meanwhile)
+        has_led_on = is_nesting or any(self._has_passed_id(request, each) for each in shown)
+        text = describe_exchange(request, self.trail.id, shows_duration=has_waited or is_nesting)
         is_commit_shown = request.fate == "committed" and any(each.id == request.settled_by for each in shown)
         if not is_commit_shown and (fate := describe_fate(request)):
             text += f", {fate}"
@@ -88,6 +90,10 @@ class RequestStory:
             label=label_request(request, self.trail.id),
         )
 
+    def _has_passed_id(self, giver: RequestRecord, taker: RequestRecord) -> bool:
+        word = self.trail.id
+        return has_id(giver.text, word) and has_id(taker.result, word) and not has_id(taker.text, word)
+
     def _has_waited(self, request: RequestRecord, meanwhile: Sequence[RequestRecord]) -> bool:
         """Return whether a later event may have decided the result, as an `RPUSH` does for a waiting `BLPOP`."""
         if not request.result:
@@ -95,9 +101,10 @@ class RequestStory:
         for other in meanwhile:
             if other.target != request.target or other.connection == request.connection or other.access == "read":
                 continue
-            has_passed_id = has_id(other.text, self.trail.id) and has_id(request.result, self.trail.id)
+            if other.source == request.source and other.sent_us == request.ended_us:  # the caller's next step
+                continue
             # The two responses leave together, and either can arrive first. So compare the head start instead.
             had_time = other.sent_us - request.sent_us > other.ended_us - other.sent_us
-            if has_passed_id or had_time or other.ended_us < request.ended_us:
+            if self._has_passed_id(other, request) or had_time or other.ended_us < request.ended_us:
                 return True
         return request.ended_us - request.sent_us >= SLOW_US

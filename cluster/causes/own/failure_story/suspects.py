@@ -32,6 +32,10 @@ _LASTING_VERBS = ("crash", "stop", "power", "wipe", "action", "disk", EXIT)
 _AFTERMATH_US: Micros = 3 * SECOND
 
 
+def is_begin(request: RequestRecord) -> bool:
+    return request.access == "control" and request.transaction == request.id
+
+
 @dataclass(slots=True, eq=False)
 class Fault:
     """A fault, a process's own exit, or a manual change to messages, whose `verb` is "".
@@ -58,6 +62,11 @@ class Fault:
     first_states: list[StoryLine] = field(default_factory=list)
     blocked: BlockedPeers = field(default_factory=dict)
     request: RequestRecord | None = None
+
+    @property
+    def has_struck_write(self) -> bool:
+        """A commit counts as a write."""
+        return self.request is not None and self.request.access != "read" and not is_begin(self.request)
 
     def has_destroyed(self, since_us: Micros) -> bool:
         """Return whether it is known to have destroyed data that was written at that time or later."""
@@ -144,7 +153,7 @@ class Focus:
             return Rating.INTERRUPTING if has_point or has_restarted else Rating.DIRECT
         # Damage to older data, such as a torn record, can stay unnoticed for any time.
         is_near = is_direct and (distance_us < _AFTERMATH_US or fault.has_destroyed(0))
-        is_near |= fault.request is not None and fault.request.access != "read"  # and so can a half-done update
+        is_near |= fault.has_struck_write  # and so can a half-done update
         is_within = is_lasting and fault.ended_us >= self._began_us
         return Rating.INDIRECT if is_timely or is_near or is_within else Rating.UNLIKELY
 
