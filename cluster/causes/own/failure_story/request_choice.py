@@ -14,7 +14,7 @@ from typing import Final
 from cluster.causes.own.failure_story.request_context import list_around, list_lockout, list_takeover
 from cluster.causes.own.failure_story.request_ids import Trail
 from cluster.causes.own.failure_story.request_races import Race, list_races
-from cluster.causes.own.failure_story.suspects import Fault
+from cluster.causes.own.failure_story.suspects import EXIT, Fault
 from cluster.core.types import MS, Micros
 from cluster.telemetry.traffic import RequestRecord
 
@@ -64,7 +64,7 @@ class RequestChoice:
             is_handling = request.ended_us <= fault.line.at_us <= request.ended_us + _HANDLING_US
             if is_handling and request.source in fault.line.nodes:
                 return True
-            if _has_failed_during(request, fault):
+            if fault.verb != EXIT and _has_failed_during(request, fault):  # an exit is mostly another symptom
                 return True
         return False
 

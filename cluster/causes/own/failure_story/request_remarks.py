@@ -35,8 +35,10 @@ def _describe_gap(records: StoryRecords) -> str:
         return "some were not recorded"
     if not all(each.access for each in requests):
         return "this older recording does not mark cut values"
-    if records.has_undecoded_traffic or records.has_pushed_data:
+    if records.has_undecoded_traffic:
         return "some traffic was not decoded"
+    if records.has_pushed_data:
+        return "subscriptions are not recorded"
     if not all(map(_is_whole, requests)):
         return "some values are cut or hidden"
     return ""
@@ -72,7 +74,8 @@ def _is_absent(word: str, example: RequestRecord, writes: Sequence[RequestRecord
     for write in writes:
         if write.shape == example.shape and word in write.text:
             return False
-        # A batch with another shape, such as a `COPY`, can do the same to that table or key.
-        if write.subject == example.subject and not write.is_text_whole:
+        # A batch with another shape, such as a `COPY`, can do the same to that table or key. So can any script.
+        may_do_same = write.subject == example.subject or write.access == "call"
+        if may_do_same and not write.is_text_whole:
             return False
     return True

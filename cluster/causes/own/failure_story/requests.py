@@ -47,12 +47,11 @@ class RequestStory:
         lockout = list_lockout(self._requests, faults[0]) if faults else []
         began = {fault.line.at_us: fault.line.fault for fault in faults}  # an aimed fault has the time of its request
         lines = []
-        for request in shown:
+        for request in sorted(shown, key=lambda each: self._find_position(each, shown)):
             line = self._describe(request, shown)
             if request in lockout[:1]:
                 line = replace(line, text=f"{line.text}, and the same {format_count(len(lockout) - 1, 'more time')}")
             lines.append(replace(line, fault=began.get(line.at_us, 0)))
-        lines.sort(key=lambda line: (line.at_us, line.requested_us < line.at_us))  # at one instant, answers are last
         remarks = []
         if race := self.choice.find_race(faults):
             remarks.append(self._describe_race(race))
@@ -89,6 +88,12 @@ class RequestStory:
             request=request,
             label=label_request(request, self.trail.id),
         )
+
+    def _find_position(self, request: RequestRecord, shown: Sequence[RequestRecord]) -> tuple[int, bool]:
+        """Order the lines of one instant as they were sent, but a result after the request that produced it."""
+        givers = [each for each in shown if each.sent_us <= request.ended_us and self._has_passed_id(each, request)]
+        position = max(each.id for each in (request, *givers))
+        return position, position != request.id
 
     def _has_passed_id(self, giver: RequestRecord, taker: RequestRecord) -> bool:
         word = self.trail.id
