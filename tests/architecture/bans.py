@@ -87,7 +87,10 @@ _UNSTABLE_BUILTINS = {
 }
 _IMPURE_MODULES = read_contracts()["pure"]["forbidden_modules"].split()
 _UNSAFE_MODULES = {"pickle", "cPickle", "marshal", "shelve", "dill", "cloudpickle"}
-_PICKLES_API_OBJECTS = ("tests/released/programs/values.py", "pickle")  # as users do; it loads only its own output
+_ALLOWED_PICKLES = {
+    ("tests/released/programs/values.py", "pickle"),  # as users do; it loads only its own output
+    ("tests/cluster/net/decoding/test_binary_values.py", "pickle"),  # it loads nothing
+}
 # Functions whose result does not depend on the order of their input.
 _ORDERLESS = {"sorted", "set", "frozenset", "len", "sum", "min", "max", "any", "all", "Counter"}
 _ORDERING = {"list", "tuple", "iter", "enumerate", "dict", "deque", "zip", "map", "filter"}
@@ -275,7 +278,7 @@ def unsafe_execution(source: Source) -> list[Finding]:
     findings = [
         Finding(source.path, line, f"{name} can execute its input: use msgspec")
         for line, name in _imports(source)
-        if name in _UNSAFE_MODULES and (source.path, name) != _PICKLES_API_OBJECTS
+        if name in _UNSAFE_MODULES and (source.path, name) not in _ALLOWED_PICKLES
     ]
     return findings + [
         Finding(source.path, node.lineno, f"{ast.unparse(node.func)} executes its input: write a parser")

@@ -9,7 +9,6 @@ from __future__ import annotations
 import binascii
 import pickletools
 import re
-import uuid
 from contextlib import suppress
 from enum import Enum, auto
 from io import BytesIO
@@ -29,7 +28,6 @@ _PICKLE_HEADER = re.compile(rb"\x80[\x02-\x05]")
 # Protocols 0 and 1 have no header, but soon store their first object in the memo.
 _OLD_PICKLE = re.compile(rb"(?s)[(\]}cVX].{0,200}?(?:p[01]\n|q[\0\1])")
 _BASE64_PICKLE = re.compile(rb"gA[I-X][A-Za-z0-9+/]{9,}={0,2}")  # as Django's database cache stores it
-_HEX_BYTEA = re.compile(rb"\\x((?:[0-9a-f]{2})++)[0-9a-f]?")
 _TUPLE_SIZES = {"TUPLE2": 2, "TUPLE3": 3}  # these opcodes follow their items
 
 # By the first byte of a msgpack value: its kind, and the size of the number or length that follows.
@@ -52,9 +50,7 @@ _UNREADABLE = re.compile("[\0-\x08\x0e-\x1f\x7f\ufffd]")
 
 def read_serialized(data: bytes) -> list[Token]:
     """Return the first tokens of a pickle or a msgpack value, which may lack its end. Anything else has none."""
-    if found := _HEX_BYTEA.fullmatch(data):
-        data = binascii.a2b_hex(found[1])
-    elif _BASE64_PICKLE.fullmatch(data):
+    if _BASE64_PICKLE.fullmatch(data):
         with suppress(binascii.Error):
             return _read_pickle(binascii.a2b_base64(data))
     if _PICKLE_HEADER.match(data) or _OLD_PICKLE.match(data):
@@ -84,7 +80,8 @@ def _to_token(value: object) -> Token:
     if type(value) is int and value.bit_length() <= 64:
         return str(value)
     if type(value) is int and 0 < value < 1 << 128:  # a UUID is pickled as its number
-        return str(uuid.UUID(int=value))
+        digits = f"{value:032x}"
+        return "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
     return Mark.OTHER
 
 

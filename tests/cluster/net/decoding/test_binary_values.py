@@ -15,8 +15,7 @@ from cluster.net.decoding.values import VALUE_CHARS_MAX, format_value, is_whole
 
 def serialize(value):
     pickles = [pickle.dumps(value, protocol) for protocol in range(6)]
-    as_text = [base64.b64encode(pickles[-1]), b"\\x" + pickles[-1].hex().encode()]
-    return [*pickles, *as_text, msgspec.msgpack.encode(value)]
+    return [*pickles, base64.b64encode(pickles[-1]), msgspec.msgpack.encode(value)]
 
 
 def test_ids_are_whole_words_beside_opcodes_and_lengths():
