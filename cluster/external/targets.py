@@ -47,6 +47,7 @@ class TargetKind:
     names: Mapping[NodeId, str] = {}  # of the nodes that have one besides their ID
     actions: Mapping[str, Action] = {}
     is_application: bool = False  # the server file has drivers or checks
+    keeps_request_values: bool = True
     drivers: tuple[NodeId, ...] = ()
     checks: tuple[str, ...] = ()  # the names of the file's own
 
@@ -120,6 +121,7 @@ class Servers(TargetKind):
         self.names = {server.node: server.name for server in file.servers}
         self.actions = file.actions
         self.is_application = file.is_application
+        self.keeps_request_values = file.keeps_request_values
         self.drivers = tuple(server.node for server in file.servers if server.is_driver)
         self.checks = tuple(check.name for check in file.checks)
         self.can_find_leader = any(server.role for server in file.servers)

@@ -27,6 +27,7 @@ _SETTING = re.compile(
     (?P<value> "[^"]*"? | '[^']*'? | (?=[^\s\d]{0,64}\d) [\w.+/=~-]{8,} )"""
 )
 _SQL = re.compile(r"statement: |query: |insert into |update \S{1,200} set |select |line \d+: ")
+_ERROR_DETAIL = re.compile(r"(?:STATEMENT|DETAIL|CONTEXT|QUERY):  |LINE \d+: ")
 _FROM_FIRST_STRING = re.compile(r"(?<!\w)(?:[EeN]?'|\$[A-Za-z_]*\$).*")
 
 
@@ -35,9 +36,11 @@ class LogMasker:
 
     PostgreSQL logs a statement's further lines after a tab, so a value can come lines after the name of its column.
     Since a line can begin or end within a string, a statement that names a secret is masked from its first string on.
+    Without `keeps_values`, the statement and the details of every error of PostgreSQL are masked.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, keeps_values: bool = True) -> None:
+        self._keeps_values = keeps_values
         self._is_in_statement = False
         self._names_secret = False
         self._masks_rest = False
@@ -51,6 +54,9 @@ class LogMasker:
             self._is_in_statement = self._names_secret = self._masks_rest = False
         if self._masks_rest:
             return f"\t{MASK}"
+        if not self._keeps_values and (detail := _ERROR_DETAIL.search(line)):
+            self._masks_rest = True
+            line = line[: detail.end()] + MASK
         lowered = line.lower()
         if self._is_in_statement:
             line = self._mask_statement(line)
@@ -72,7 +78,7 @@ class LogMasker:
         if not self._names_secret:
             return sql
         sql, count = _FROM_FIRST_STRING.subn(MASK, sql)
-        self._masks_rest = bool(count)
+        self._masks_rest |= bool(count)
         return sql
 
 

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from cluster.server_file.model import Server
 from cluster.server_file.tables import ReadyTable, ServerTable
 
 
@@ -72,3 +73,13 @@ PRESETS: Final = {
     ),
     "redis": Preset(_REDIS, "redis://127.0.0.1:{client.proxy}"),
 }
+
+
+def remove_quiet_args(server: Server) -> Server:
+    """Undo `build_table(logs_values=False)`, for a server whose placeholders are not yet expanded."""
+    for preset in PRESETS.values():
+        quiet = preset.build_table(logs_values=False).command
+        if server.command[: len(quiet)] == quiet:
+            command = server.command[: len(preset.table.command)] + server.command[len(quiet) :]
+            return replace(server, command=command)
+    return server

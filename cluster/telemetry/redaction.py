@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, TypeVar, cast
 
 import msgspec
@@ -50,9 +51,17 @@ class Redactor:
     If the run `is_application`, its programs handle secrets that nobody has declared, so likely ones are masked too.
     """
 
-    def __init__(self, secrets: Sequence[str], *, masks_commands: bool = False, is_application: bool = False) -> None:
+    def __init__(
+        self,
+        secrets: Sequence[str],
+        *,
+        masks_commands: bool = False,
+        is_application: bool = False,
+        keeps_values: bool = True,
+    ) -> None:
         self._is_application = is_application
-        self._logs = defaultdict[str, LogMasker](LogMasker)  # by node
+        self._create_masker = partial(LogMasker, keeps_values=keeps_values)
+        self._logs = defaultdict[str, LogMasker](self._create_masker)  # by node
         self._secrets = secrets
         self._command_secrets = secrets if masks_commands else ()  # a server's command arrives without its passwords
         self._distinctive = [secret for secret in secrets if not is_ordinary(secret)]
@@ -75,7 +84,7 @@ class Redactor:
             case msgspec.Struct():
                 return self._visit_struct(value)
             case tuple() if field == "log_tail" and self._is_application:
-                log = LogMasker()
+                log = self._create_masker()
                 return tuple(log.mask(mask_sentence(line, self._secrets)) for line in value)
             case dict() if field == "read_values":
                 return {text and self._number(text, self._visit(text, "value")): count for text, count in value.items()}

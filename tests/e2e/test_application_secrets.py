@@ -103,5 +103,7 @@ def test_crash_is_masked_and_preset_logs_no_statement_without_values(run, tmp_pa
     assert list_leaks(outputs) == []
     for name in ("recording", "repro's recording"):
         assert "] ERROR:" in outputs[name]
-        assert "] DETAIL:" not in outputs[name]
-        assert "STATEMENT:" not in outputs[name]
+        assert "Failing row" not in outputs[name]
+        assert "STATEMENT:  INSERT" not in outputs[name]
+    assert "STATEMENT:" not in outputs["recording"]
+    assert "log_error_verbosity" not in outputs["repro's recording"]  # it would change the trace hash

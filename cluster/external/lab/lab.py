@@ -99,7 +99,11 @@ class UserNodeLab(Lab):
         self.target = self.launcher.target
         self._is_application = kind_of(self.options.servers).is_application
         passwords = self.target.servers[0].masked if self.target.servers else ()
-        self._redactor: Redactor = Redactor(passwords, is_application=self._is_application)
+        self._redactor: Redactor = Redactor(
+            passwords,
+            is_application=self._is_application,
+            keeps_values=kind_of(self.options.servers).keeps_request_values,
+        )
         event_hub.redact = self._redactor.redact
         self._log_offsets = children.log_offsets
         self._record_event = record_event

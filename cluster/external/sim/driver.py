@@ -101,7 +101,11 @@ def run_program(
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with _keep_interrupt(), TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
-        redactor = Redactor(launcher.kind.list_passwords(), is_application=launcher.kind.is_application)
+        redactor = Redactor(
+            launcher.kind.list_passwords(),
+            is_application=launcher.kind.is_application,
+            keeps_values=launcher.kind.keeps_request_values,
+        )
         forward = None if listener is None else lambda item: listener(redactor.redact(item))
         run = (MessageRun if launcher.servers is None else ServerRun)(launcher, setup, forward, outputs, watch)
         try:

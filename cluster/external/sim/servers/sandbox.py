@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from msgspec.structs import replace
+
 from cluster.external.programs.target import describe_server
 from cluster.external.sim.disk.file_table import FileTable
 from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS
@@ -18,6 +20,7 @@ from cluster.processes.environment import server_environment
 from cluster.server_file.host import with_search_path
 from cluster.server_file.model import Check, ServerFile
 from cluster.server_file.placeholders import allocate_simulated, expand_servers
+from cluster.server_file.presets import remove_quiet_args
 
 _HOSTS_PER_PROGRAM: Final = 5  # itself, its adapter, an action, and two probes at once
 _USER_ID: Final = 65_534
@@ -48,6 +51,9 @@ class Sandbox:
 
     def __init__(self, file: ServerFile, root: Path) -> None:
         self.root = root = root.resolve()
+        if not file.keeps_request_values:
+            # Any further argument changes a run, so saved repros would not replay. `Redactor` masks those log lines.
+            file = replace(file, servers=tuple(map(remove_quiet_args, file.servers)))
         allocations = allocate_simulated(file)
         expanded = [with_search_path(each, file.constants) for each in expand_servers(file, allocations, "sim")]
         self.programs = {each.node: each for each in expanded if not isinstance(each, Check)}
