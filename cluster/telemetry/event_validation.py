@@ -89,7 +89,10 @@ def _is_within_bounds(event: e.Event) -> bool:
                 for record in records
             )
         case traffic.RequestsLogged(records=requests):
-            parts = ((each.source, each.target, each.text, each.shape, each.result) for each in requests)
+            parts = (
+                (each.source, each.target, each.text, each.shape, each.result, each.subject, each.item)
+                for each in requests
+            )
             return all(max(map(len, part)) <= traffic.BODY_CHARS_MAX for part in parts)
         case traffic.StderrLogged(lines=lines):
             return all(len(line.text) <= traffic.STDERR_CHARS_MAX for line in lines)

@@ -67,6 +67,8 @@ class PostgresFates:
                 self._end("committed", is_chained=step.is_chained)
             case "PREPARE TRANSACTION":  # any connection can commit it later
                 self._end("unknown")
+            case "ROLLBACK" if step.verb == "commit" and not self._is_in_block:
+                self._end("unknown")  # a misplaced PREPARE TRANSACTION has this tag, although it undoes nothing
             case "ROLLBACK" if step.verb in ("commit", "rollback"):
                 self._end(self._undone, is_chained=step.is_chained)
             case "ROLLBACK":

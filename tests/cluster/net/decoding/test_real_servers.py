@@ -206,15 +206,16 @@ def check_fates(turns, stored, rng, *, may_stay_unknown):
     recorder.talk(sent, received[:cut])
     early = recorder.close()
     final = recorder.talk(b"", received[cut:])
+    transcript = "\n".join(f"{each.id} {each.text} → {each.result}: {each.fate}" for each in final)
     for record in early + final:
         ids = set(re.findall(r"id\d+", record.text))
         if ids <= stored:
             true_fates = ["committed"]
         else:
             true_fates = ["partial"] if ids & stored else ["rolled-back", "abandoned"]
-        assert not ids or record.fate in (*true_fates, "unknown"), (record, final)
-    assert stored <= set(re.findall(r"id\d+", str(final)))
-    assert may_stay_unknown or "unknown" not in [record.fate for record in final], final
+        assert not ids or record.fate in (*true_fates, "unknown"), transcript
+    assert stored <= set(re.findall(r"id\d+", transcript))
+    assert may_stay_unknown or "unknown" not in [record.fate for record in final], transcript
     return {record.fate for record in early + final}
 
 
