@@ -146,7 +146,8 @@ class Reporter:
         self.events.append(RequestEvent("answered", request, shown, status, outcome, is_result_whole, transaction))
 
     def _sanitize(self, text: str) -> str:
-        return escape_line(mask_passwords(text, self._passwords).strip())
+        text = mask_passwords(text, self._passwords).strip()
+        return text if text.isprintable() else escape_line(text)  # escaping is slow, and each request has six texts
 
     def _clean(self, text: str) -> str:
         return text and shorten(self._sanitize(text), TEXT_CHARS_MAX)

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import pickle
 import struct
 
 from cluster.external.application.patterns import Pattern
@@ -147,7 +146,7 @@ def test_result_is_whole_unless_a_value_is_missing():
 
 
 def test_id_in_binary_data_is_shown():
-    job = pickle.dumps({"order": "order118"})
+    job = b"\x81\xa5order\xa8order118"  # msgpack
     requests = [
         f"INSERT INTO t VALUES ('\\x{job.hex()}'::bytea)",
         STARTUP
