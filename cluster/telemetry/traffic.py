@@ -266,6 +266,7 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
             pipeline, only the response shows it.
         settled_by, settled_us: The `id` of the request that decided its `fate`, such as a `COMMIT`, and when; or 0.
         is_text_whole, is_result_whole: Whether no value in it was cut, masked, binary or left out.
+        is_empty: Whether it has found or changed nothing, as with `nil` or `UPDATE 0`.
     """
 
     id: int
@@ -288,6 +289,7 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
     settled_us: Micros = 0
     is_text_whole: bool = False
     is_result_whole: bool = False
+    is_empty: bool = False
 
     @property
     def may_write(self) -> bool:

@@ -99,7 +99,8 @@ class ConnectionRecords:
         if event.transaction == number:
             self._transaction = record.id
         transaction = 0 if event.transaction is None else self._transaction
-        self._update(number, replace(record, transaction=transaction, is_result_whole=event.is_whole))
+        record = replace(record, is_result_whole=event.is_whole, is_empty=event.outcome == "empty")
+        self._update(number, replace(record, transaction=transaction))
         self._answered_ids[number] = record.id
         if not record.fate:
             del self._records[number]

@@ -15,6 +15,8 @@ from cluster.text.escaping import escape_line
 
 TEXT_CHARS_MAX: Final = 240  # more than a screen shows, so that a search for an ID finds it late in a statement
 _TAIL_CHARS_MAX: Final = 110  # of a text that is too long; its start gets the rest
+# Timestamps and empty fields identify nothing, and RQ has ten of them before a job's arguments.
+_FILLER = re.compile(r'\b\d{4}-\d\d-\d\d[T ]\d\d:[\d:.+Z-]+|(?<= )[a-z_]+ ""(?: [a-z_]+ "")*')
 PENDING_MAX: Final = 10_000  # bulk loaders pipeline thousands of requests
 
 # How a server has responded:
@@ -159,6 +161,8 @@ def _has_kept_all(shown: str, original: str) -> bool:
 
 def _cut_middle(text: str) -> str:
     """Shorten a request's text. Its ID is usually among its first or last values, or follows its `WHERE`."""
+    if len(text) > TEXT_CHARS_MAX:
+        text = _FILLER.sub("…", text)
     if len(text) <= TEXT_CHARS_MAX:
         return text
     head_chars = TEXT_CHARS_MAX - _TAIL_CHARS_MAX - len(" … ")

@@ -11,7 +11,7 @@ _TEXT_TYPES = (18, 19, 25, 114, 705, 1042, 1043)
 _TYPES_WITH_TEXT = (17, 1009, 1015)  # bytea and arrays of strings, whose printable runs are shown
 _BOOLEAN, _UUID, _JSONB = 16, 2950, 3802
 _PLACEHOLDERS = {1082: "date", 1114: "time", 1184: "time", 1186: "interval", 1700: "numeric"}
-_HEX_BYTEA = re.compile(rb"\\{1,2}x((?:[0-9a-f]{2})++)")
+_HEX_BYTEA = re.compile(rb"\\{1,2}x((?>[0-9a-f]{2})++)")
 
 
 def convert_to_text(value: bytes, oid: int) -> bytes:

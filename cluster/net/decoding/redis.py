@@ -27,6 +27,7 @@ from cluster.net.decoding.values import format_value, is_secret_name, is_whole, 
 # Other text protocols look like inline commands, so a connection must start with one that scripts usually send first.
 FIRST_INLINE_COMMAND: Final = re.compile(rb"(?i)(?:ping|auth|hello|info|select|multi|[gs]et|del|incr|[lr]push)\s")
 
+_KEPT_BYTES_MAX = 3 * TEXT_CHARS_MAX  # binary values and timestamps take less room in the text
 _SHAPES_MAX = 16  # in the shape of `EXEC`
 _ITEMS_MIN = 16  # are kept however long they are, because formatting shortens them
 _STRINGS, _ERRORS, _LINES = b"$=!", b"-!", b"+-:,(#_"
@@ -215,7 +216,7 @@ class _Items:
 
     def add(self, item: bytes) -> None:
         self.total += 1
-        if self.total <= _ITEMS_MIN or self.kept_bytes < TEXT_CHARS_MAX:
+        if self.total <= _ITEMS_MIN or self.kept_bytes < _KEPT_BYTES_MAX:
             self.kept.append(item)
             self.kept_bytes += len(item) + 1
 

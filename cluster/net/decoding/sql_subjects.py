@@ -15,7 +15,7 @@ from typing import NamedTuple
 from cluster.net.decoding.sql_tokens import SLOT
 
 # The patterns apply to tokens with one space between them, in which each value has its index, as in `\07`.
-_TABLE = r"(?:only )?(?:[\w$]+ \. )*+(?P<table>[\w$]++)"
+_TABLE = r"(?:only )?(?>[\w$]+ \. )*+(?P<table>[\w$]++)"
 _WRITTEN = re.compile(
     rf"(?<!\S)(?<!\. )(?:into|delete from|(?<!for )(?<!key )update|^copy|^truncate(?: table)?) {_TABLE}"
 )

@@ -18,7 +18,7 @@ _PATTERN = rf"""(?xs) (?P<space> (?> \s | --[^\n]* | /\*.*?(?:\*/|\Z) )++ )
 _TOKEN = re.compile(_PATTERN)
 _TOKEN_OF_OLD_REPROS = re.compile(_PATTERN.replace(_EXPONENT, ""))
 _MAY_DIFFER_IN_OLD_REPROS = re.compile(r"/\*|[\d.][eE][-+]\d")
-_PLAIN_SPACE = re.compile(r"(?:\s|--[^\n]*)++")
+_PLAIN_SPACE = re.compile(r"(?>\s|--[^\n]*)++")
 _COMMENT_MARK = re.compile(r"/\*|\*/")
 
 

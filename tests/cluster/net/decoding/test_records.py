@@ -75,6 +75,18 @@ def test_access():
     assert {request: record(request).access for request in expected} == expected
 
 
+def test_long_job_loses_its_timestamps_and_empty_fields_before_its_arguments():
+    times = [word for name in "abcde" for word in (f"{name}_at", "2023-11-14T22:13:23.390004Z")]
+    job = record(resp("HSET", "job:1", *times, "worker", "", "description", "work('J1008')", *times))
+    assert "e_at … … description work('J1008') a_at …" in job.text
+    assert not job.is_text_whole
+
+
+def test_write_that_changes_nothing_is_empty():
+    take_lock = resp("SET", "lock", "1", "NX")
+    assert [record(take_lock, reply).is_empty for reply in (b"+OK\r\n", b"$-1\r\n")] == [False, True]
+
+
 def test_requests_to_one_row_or_key_have_the_same_item():
     expected = {
         ("account", "id = 1"): [
