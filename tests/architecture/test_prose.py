@@ -52,7 +52,8 @@ ALLOWED = {
         "cluster/server_file/passwords.py",
         "cluster/server_file/log_secrets.py",
         "cluster/server_file/secret_patterns.py",
-        "cluster/net/decoding/values.py",
+        "cluster/net/decoding/",
+        "cluster/causes/own/failure_story/request_wording.py",  # shortens SQL
         "cluster/external/programs/crash_logs.py",
         'cluster/external/lab/exits.py: as root\\b|"root" execution',
         "cluster/text/stderr_errors.py",

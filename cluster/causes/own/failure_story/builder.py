@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Cause, Diagnosis, summarize_experiments
 from cluster.causes.own.failure_story.checks import CheckStory, describe_check
-from cluster.causes.own.failure_story.context import BEFORE_RESPONSE, Context
+from cluster.causes.own.failure_story.context import Context
 from cluster.causes.own.failure_story.legacy import read_cause
 from cluster.causes.own.failure_story.milestones import add_milestones
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
@@ -91,7 +91,7 @@ def build_failure_story(
         addition = describe_check(records, context.view, diagnosis, has_fault=has_fault)
     elif context.view.is_application and focus.has_exit and not has_fault:
         addition = CheckStory(f"Without any fault, {story.headline}")
-    lines += [*request_lines, *addition.lines]
+    lines += [*request_lines, *requests.quote_error(faults), *addition.lines]
     lines += [*_select_roles(roles, faults, focus, proof), *select_dead_thread(records, proof), *proof]
     lines = add_milestones(
         sorted(_add_causes(lines, causes, records.crashes), key=_order_line), list(records.milestones)
@@ -157,7 +157,7 @@ def _select_by_requests(
     links = {fault: choice.rate(fault) for fault in ranked if fault.had_effect}
     closest = sorted(links, key=links.__getitem__)
     if linked := [fault for fault in closest if links[fault] <= Link.STRUCK_HANDLER]:
-        return linked[:_FAULTS_MAX]
+        return [fault for fault in linked if links[fault] is links[linked[0]]][:_FAULTS_MAX]
     if marking := [fault for fault in closest if links[fault] is Link.LEFT_MARK]:
         return marking[:1]
     if choice.find_race(faults=()):  # it needs no fault, so any fault would only distract
@@ -169,14 +169,16 @@ def _select_by_requests(
 
 
 def _name_struck_request(fault: Fault, request_lines: Sequence[StoryLine]) -> None:
-    """Reword a fault's line if its request is not the previous line."""
-    earlier = sorted((line for line in request_lines if line.at_us <= fault.line.at_us), key=_order_line)
-    if fault.request is None or (earlier and earlier[-1].request == fault.request):
+    """Add the moment of a pause or a crash to its line, if the story shows the request at which it struck."""
+    if fault.request is None or fault.verb == "lose-response":
         return
-    moment = ""
-    if any(line.request == fault.request for line in request_lines):
-        moment = f" {BEFORE_RESPONSE} to `{label_request(fault.request, '')}`"
-    fault.line = replace(fault.line, text=fault.line.text.replace(f" {BEFORE_RESPONSE}", moment))
+    if not any(line.request == fault.request for line in request_lines):
+        return
+    text = f"{fault.line.text} before it reads the response"
+    earlier = sorted((line for line in request_lines if line.at_us <= fault.line.at_us), key=_order_line)
+    if not earlier or earlier[-1].request != fault.request:
+        text += f" to `{label_request(fault.request, '')}`"
+    fault.line = replace(fault.line, text=text)
 
 
 def _describe_fault(fault: Fault, focus: Focus, proof: Sequence[StoryLine]) -> Iterator[StoryLine]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import sys
 from collections import defaultdict
-from typing import Final
 
 from msgspec.structs import replace
 
@@ -27,7 +26,6 @@ from cluster.text.durations import format_duration
 from cluster.text.event_phrases import PREDICATES, RECOVERIES, format_predicate
 from cluster.text.phrases import join_words
 
-BEFORE_RESPONSE: Final = "before it reads the response"
 _KILLING_VERBS = ("crash", "stop", "power", "wipe")  # the restart has its own line, so these need no duration
 _DROPPING_VERBS = (*PARTITION_VERBS, "loss")
 _TWO_SIDES = re.compile(r"\w+\s([n\d,]+)\s\|\s([n\d,]+)")
@@ -145,9 +143,8 @@ class Context:
         request = None
         # Several crashes can wait for one server, and then all strike at once.
         for crash in {each.node: each for each in crashes if each.point or each.request}.values():
-            if crash.request in self._requests:  # the previous line shows it
+            if crash.request in self._requests:  # the story shows it on a line of its own
                 request = self._requests[crash.request]
-                text += "" if verb == "lose-response" else f" {BEFORE_RESPONSE}"
             elif crash.point:
                 text += f" {crash.point}" if len(nodes) == 1 else f", {crash.node} {crash.point}"
         damaging = {name for each in self.view.servers if each.node in began.targets for name in each.damaging_actions}

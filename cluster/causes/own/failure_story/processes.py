@@ -8,6 +8,14 @@ from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import NodeId
 from cluster.telemetry.events import CheckStatusChanged, UnexpectedExit
+from cluster.telemetry.traffic import StderrLine
+
+_QUOTE_CHARS_MAX = 200
+
+
+def quote_log(logged: StderrLine) -> StoryLine:
+    text = f"{logged.node} logs: {logged.text[:_QUOTE_CHARS_MAX]}"
+    return StoryLine(logged.at_us, "state", (logged.node,), text, is_final=True)
 
 
 def describe_exit(node: NodeId, exit: UnexpectedExit) -> str:

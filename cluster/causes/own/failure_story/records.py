@@ -17,6 +17,7 @@ from cluster.text.dead_threads import DeadThreads
 from cluster.text.stderr_errors import names_error
 
 _RECORDS_MAX = 200_000  # of each kind, because a live lab can run for days
+_ERRORS_MAX = 10_000  # a log line can be far longer than the other records
 _CONTEXT_EVENTS = (
     events.FaultBegan,
     events.FaultEnded,
@@ -51,7 +52,7 @@ class StoryRecords:
         self.state_violations: dict[str, StateViolated] = {}
         self.result = traffic.RunChecked(0)
         self.dead_threads = DeadThreads()
-        self.logged_errors: dict[NodeId, traffic.StderrLine] = {}  # the last of each node, until a check fails
+        self.logged_errors = deque[traffic.StderrLine](maxlen=_ERRORS_MAX)  # until a check fails
         self._completed = deque[Operation](maxlen=_RECORDS_MAX)
         self._pending: dict[int, HistoryLine] = {}
         self._epochs: dict[NodeId, int] = {}  # of each node's last state
@@ -115,7 +116,7 @@ class StoryRecords:
         for line in lines:
             self.dead_threads.feed(line.at_us, line.node, line.text)
             if not self.violations and names_error(line.text):
-                self.logged_errors[line.node] = line
+                self.logged_errors.append(line)
         if not self._has_crash_events:
             self.crashes += legacy.read_disk_lines(lines)
 

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.causes.own.failure_story.processes import quote_log
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import SECOND
 from cluster.telemetry.events import CheckStatusChanged, FaultEnded
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.work import StalledKind
-
-_QUOTE_CHARS_MAX = 200
 
 
 def describe_dead_kind(
@@ -33,8 +32,7 @@ def describe_dead_kind(
 def _quote_error(records: StoryRecords, stalled: StalledKind) -> list[StoryLine]:
     """A status such as 500 does not say why, but the target's log usually does."""
     target = stalled.nodes[1]
-    logged = records.logged_errors.get(target)
+    logged = next((each for each in reversed(records.logged_errors) if each.node == target), None)
     if logged is None or logged.at_us < stalled.succeeded_us:
         return []
-    text = f"{target} logs: {logged.text[:_QUOTE_CHARS_MAX]}"
-    return [StoryLine(logged.at_us, "state", (target,), text, is_final=True)]
+    return [quote_log(logged)]

@@ -21,13 +21,14 @@ from cluster.telemetry.traffic import RequestRecord
 REQUESTS_MAX: Final = 8  # most take two rows, and the story must fit on a screen
 _NAMED_MAX = 6  # leaves room for the requests around a fault
 _UNNAMED_MAX = 2  # an acknowledgement or a change of status rarely takes more requests
-_HANDLING_US: Micros = 250 * MS  # a program that has just sent or received an ID is probably still working on it
+HANDLING_US: Final[Micros] = 250 * MS  # a program that has just sent or received an ID is probably still working on it
 
 
 class Link(IntEnum):
     """How the requests connect a fault with the failure, the closest first."""
 
     STRUCK_TRAIL = auto()  # it struck a request about the ID
+    ENDED_TRAIL = auto()  # the last program with the ID needed its target, and gave up before the fault ended
     STRUCK_HANDLER = auto()  # it struck a program that was working on the ID, or such a request failed meanwhile
     LEFT_MARK = auto()  # it opened a race, or the write that it struck never succeeded again
     STRUCK_WRITE = auto()
@@ -49,6 +50,8 @@ class RequestChoice:
         # A pause loses nothing, so it is no likelier at one of the ID's requests than between them.
         if fault.request in self._trail.related and fault.verb != "pause":
             return Link.STRUCK_TRAIL
+        if self._has_ended_trail(fault):
+            return Link.ENDED_TRAIL
         if self._has_struck_handler(fault):
             return Link.STRUCK_HANDLER
         if list_lockout(self._requests, fault) or any(_has_opened(fault, race) for race in self._races):
@@ -57,11 +60,20 @@ class RequestChoice:
             return Link.STRUCK_WRITE
         return Link.NONE
 
+    def _has_ended_trail(self, fault: Fault) -> bool:
+        """A refused connection leaves no request, so only the timing shows that a job used up its retries."""
+        if not self._trail.related or fault.is_shaped:
+            return False
+        last = self._trail.related[-1]
+        if not fault.line.at_us < last.sent_us < fault.ended_us:
+            return False
+        return any(each.source == last.source and each.target in fault.line.nodes for each in self._requests)
+
     def _has_struck_handler(self, fault: Fault) -> bool:
         if fault.request in self._trail.related:
             return True
         for request in self._trail.related:
-            is_handling = request.ended_us <= fault.line.at_us <= request.ended_us + _HANDLING_US
+            is_handling = request.ended_us <= fault.line.at_us <= request.ended_us + HANDLING_US
             if is_handling and request.source in fault.line.nodes:
                 return True
             if fault.verb != EXIT and _has_failed_during(request, fault):  # an exit is mostly another symptom
@@ -100,10 +112,14 @@ class RequestChoice:
         unnamed = [each for each in self._trail.related if each.may_write and each not in self._trail.named]
         earlier = [each for each in unnamed if each.sent_us <= fault.line.at_us]
         later = [each for each in unnamed if each.sent_us > fault.line.at_us]
+        if self.rate(fault) is Link.ENDED_TRAIL:
+            # Retries repeat their requests. The last new ones move the job to a shared list, such as the failed jobs.
+            firsts = {each.shape: each for each in reversed(later) if each.item == each.subject}
+            later = sorted(firsts.values(), key=lambda each: -each.id)
         extras = [*self._list_casualties(fault)[-1:], *later[:_UNNAMED_MAX]]
         if self._has_struck_other_work(fault):
             return extras + earlier[-_UNNAMED_MAX:]
-        if self.is_interrupted_by(fault) or self.rate(fault) is Link.STRUCK_TRAIL:
+        if self.is_interrupted_by(fault) or self.rate(fault) <= Link.ENDED_TRAIL:
             return extras  # the requests with the ID already show what the fault did
         return [*extras, *list_around(self._requests, fault)]
 

@@ -35,12 +35,13 @@ class Trail(NamedTuple):
 def find_trail(evidence: str, requests: Sequence[RequestRecord]) -> Trail:
     word, telling = find_id(evidence, requests)
     related = set(telling)
-    aliases = {alias for each in telling for alias in LONG_ID.findall(f"{each.text} {each.result}")}
+    aliases = dict.fromkeys(alias for each in telling for alias in LONG_ID.findall(f"{each.text} {each.result}"))
     similar = list_similar_ids(word, telling, requests)[:_SAME_SHAPE_MAX]
-    for alias in aliases:
+    for index, alias in enumerate(aliases):
         found = [each for each in requests if alias in each.text or alias in each.result]
-        # A worker's own name is a UUID too, but it is in many requests, or in those about other IDs.
-        is_common = max(Counter(each.shape for each in found).values()) > _SAME_SHAPE_MAX
+        # A worker's own name is a UUID too, but it is in many requests, or in those about other IDs. The first UUID is
+        # usually the job's, which retries can also put in many requests.
+        is_common = index > 0 and max(Counter(each.shape for each in found).values()) > _SAME_SHAPE_MAX
         if not is_common and not any(contains_id(each, other) for each in found for other in similar):
             related.update(found)
     commits = {each.settled_by for each in related}

@@ -70,5 +70,7 @@ def _list_updates(requests: Sequence[RequestRecord]) -> Iterator[Update]:
             # A pool or a shell script sends the write on another connection than the read.
             read = reads.pop(request.connection, None) or reads.popitem()[1]
             is_other_item = read.item and request.item and read.item != request.item
-            if request.fate in ("", "committed") and not is_other_item:
+            is_http = not request.fate  # its usual response to a write is empty
+            has_changed_data = is_http or (request.fate == "committed" and not request.is_empty)
+            if has_changed_data and not is_other_item:
                 yield Update(read, request)

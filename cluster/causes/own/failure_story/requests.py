@@ -11,8 +11,9 @@ from collections.abc import Mapping, Sequence
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import StoryLine
+from cluster.causes.own.failure_story.processes import quote_log
 from cluster.causes.own.failure_story.records import StoryRecords
-from cluster.causes.own.failure_story.request_choice import RequestChoice
+from cluster.causes.own.failure_story.request_choice import HANDLING_US, Link, RequestChoice
 from cluster.causes.own.failure_story.request_context import list_lockout
 from cluster.causes.own.failure_story.request_ids import find_trail, has_id
 from cluster.causes.own.failure_story.request_races import Race
@@ -59,6 +60,16 @@ class RequestStory:
             remarks.append(describe_missing(self._records, self.trail, self._names))
             remarks.append(describe_coverage(self._records, self.trail, shown))
         return lines, " ".join(filter(None, remarks))
+
+    def quote_error(self, faults: Sequence[Fault]) -> list[StoryLine]:
+        """Quote why the last program with the ID gave up, if no request can show that."""
+        if not faults or self.choice.rate(faults[0]) is not Link.ENDED_TRAIL:
+            return []
+        last = self.trail.related[-1]
+        for logged in reversed(self._records.logged_errors):
+            if logged.node == last.source and last.sent_us - HANDLING_US <= logged.at_us <= last.ended_us:
+                return [quote_log(logged)]
+        return []
 
     def _name(self, node: str) -> str:
         return self._names.get(node, node)

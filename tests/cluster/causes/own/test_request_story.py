@@ -91,6 +91,7 @@ def test_fault_is_linked_to_the_id_through_its_jobs_uuid():
         ({"ended_us": 3 * SECOND + 1}, {}, False),  # it waited for a lock
         ({"text": "GET other", "item": "other"}, {"item": "other"}, False),
         ({}, {"result": "UPDATE 0"}, False),
+        ({}, {"is_empty": True}, False),
         ({}, {"fate": "rolled-back"}, False),
     ],
 )
@@ -103,6 +104,12 @@ def test_only_unprotected_updates_of_one_item_are_a_race(read, write, is_race):
         replace(build(4, "SET stock 6", **rival), **write),
     ]
     assert bool(list_races(requests)) == is_race
+
+
+def test_outage_in_which_a_job_gives_up_is_linked_without_a_failed_request():
+    requests = [build(1, "POST /charges 101", target="bank"), build(3, "LPOP jobs", "102"), build(4, "SADD dead 102")]
+    outages = [Fault(StoryLine(2 * SECOND, "fault", (node,), ""), "crash", 5 * SECOND) for node in ("bank", "cache")]
+    assert list(map(open_story(requests).choice.rate, outages)) == [Link.ENDED_TRAIL, Link.NONE]
 
 
 def test_shortened_text_keeps_the_id_and_cuts_no_other_one():
