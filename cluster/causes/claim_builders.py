@@ -178,7 +178,7 @@ def build_external_event_claim(external_event: ExternalEvent) -> Claim:
         return claims.FaultStopped(external_event.step, event.id, event.reason, event.no_effect)
     if isinstance(event, CheckStatusChanged):
         return claims.InvariantViolated(external_event.step, event.check_name, event.evidence)
-    return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason)
+    return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason, external_event.ending)
 
 
 def build_node_status_claims(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:

@@ -271,6 +271,7 @@ class ProcessStateChanged(Claim, frozen=True):
     node: NodeId
     state: str
     reason: str
+    ending: str = ""  # as in `ExternalEvent`
 
 
 class InvariantViolated(Claim, frozen=True):

@@ -95,6 +95,12 @@ class ShowMessage(msgspec.Struct, frozen=True):
     message_id: int
 
 
+class ListRequests(msgspec.Struct, frozen=True):
+    """List an application's requests: those with the ID `word`, "all" of them, or by default those of its failure."""
+
+    word: str = ""
+
+
 class Experiment(msgspec.Struct, frozen=True):
     """Repeat the experiment for one of the causes in a program's repro. They are numbered from 1."""
 
@@ -194,6 +200,7 @@ DebuggerCommand = (
     | Why
     | Show
     | ShowMessage
+    | ListRequests
     | Experiment
     | OpenPdb
     | Drop
@@ -423,6 +430,7 @@ _PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]]
     "find": lambda line, protocols: Find(read_pattern(line, protocols)),
     "why": _read_why,
     "show": _read_show,
+    "requests": lambda line, protocols: ListRequests(line.take_rest()),
     "drop": _read_drop,
     "delay": lambda line, protocols: _read_delay(line),
     "branches": lambda line, protocols: Branches(),

@@ -9,7 +9,7 @@ Subclasses add the commands that change a run, for example by forking a simulate
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final, Generic, TypeVar
 
 import msgspec
@@ -158,6 +158,8 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
         """Explain why this run does not support a command."""
+        if isinstance(command, debug_commands.ListRequests):
+            return "this run has no decoded requests: only the repro or recording of an application has them"
         if isinstance(command, debug_commands.Break):
             return "breakpoints need a live cluster (--live); in this run, 'to PATTERN' goes to the next match"
         if isinstance(command, debug_commands.OpenPdb) and self.run.trace.protocols.server_names:
@@ -201,10 +203,13 @@ class ReadOnlyDebugger(Generic[RunT]):
             for explainer in trace.protocols.explainers
             for claim in explainer.list_output(trace, turn)
         )
-        reasons = render_reasons([*claims_at_step(trace, step), *output])
+        reasons = render_reasons([*self._list_claims(step), *output])
         return self._build_result(
             heading, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_PROTOCOL_EVENT_TEXT}"]), reasons=reasons
         )
+
+    def _list_claims(self, step: int) -> list[Claim]:
+        return claims_at_step(self.run.trace, step)
 
     def _go_to_position(self, command: debug_commands.GoTo) -> CommandResult:
         position = command.position
@@ -236,13 +241,25 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._go_to_step(step)
 
     def _go_to_next_match(self, pattern: Pattern) -> CommandResult:
-        matches = self.run.find_matches(pattern, self.step)
-        match = next((match for match in matches if match.stop_step > self.step), None)
+        match = next(filter(self._is_ahead, self.find_matches(pattern)), None)
         if match is None:
             raise NotReached(self._not_found_text(pattern))
         answer = self._go_to_match(match)
         self._current_pattern = pattern
         return answer
+
+    def find_matches(self, pattern: Pattern, *, from_start: bool = False) -> Iterator[Match]:
+        """Yield the matches after the current position, or those of the whole run."""
+        return self.run.find_matches(pattern, 0 if from_start else self.step)
+
+    def _is_ahead(self, match: Match) -> bool:
+        return match.stop_step > self.step
+
+    def _time_of_match(self, match: Match) -> Micros:
+        return self.run.at_us(match.step)
+
+    def _format_match(self, match: Match) -> str:
+        return f"step {match.step}, {format_seconds(self._time_of_match(match))}: {match.text}"
 
     def _go_to_match(self, match: Match) -> CommandResult:
         answer = self._go_to_step(
@@ -301,14 +318,14 @@ class ReadOnlyDebugger(Generic[RunT]):
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""
         text = f"no match for '{pattern.text}'{since} (the run ends at step {self.run.steps_available:,})"
-        earlier = next(self.run.find_matches(pattern, 0), None) if self.step else None
+        earlier = next(self.find_matches(pattern, from_start=True), None) if self.step else None
         return text if earlier is None else f"{text}; the first match is at step {earlier.step:,}"
 
     # ---- questions ----------------------------------------------------------------------------------------------
 
     def _find(self, command: debug_commands.Find) -> CommandResult:
         """List the matches from the current step to the end of the run."""
-        matches = list(self.run.find_matches(command.pattern, self.step))
+        matches = list(self.find_matches(command.pattern))
         trace = self.run.trace
         output = [claim for each in trace.protocols.explainers for claim in each.find_output(trace, command.pattern)]
         matches += [Match(claim.step, claim.step, render(claim).strip()) for claim in output if claim.step > self.step]
@@ -316,10 +333,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         if not matches:
             hint = f"; stderr first matches at step {output[0].step:,}" if output else ""
             return self._build_result(self._not_found_text(command.pattern) + hint)
-        lines = [
-            f"step {match.step}, {format_seconds(self.run.at_us(match.step))}: {match.text}"
-            for match in matches[:LISTED_MATCHES_MAX]
-        ]
+        lines = [self._format_match(match) for match in matches[:LISTED_MATCHES_MAX]]
         more = [f"and {len(matches) - LISTED_MATCHES_MAX:,} more"] if len(matches) > LISTED_MATCHES_MAX else []
         return self._build_result(*lines, *more, matches=matches[:LISTED_MATCHES_MAX])
 

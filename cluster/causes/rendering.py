@@ -249,6 +249,8 @@ def _render_fault_stopped(claim: claims.FaultStopped) -> str:
 
 @render.register
 def _render_process_state_changed(claim: claims.ProcessStateChanged) -> str:
+    if claim.ending:
+        return f"{claim.node} {claim.ending}"
     return f"{claim.node} is {claim.state}: {claim.reason}"
 
 

@@ -215,6 +215,8 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     def unsupported_reason(self, request: debug_commands.DebuggerCommand) -> str:
         """Return the error message for a command that a live cluster cannot execute."""
+        if isinstance(request, debug_commands.ListRequests):
+            return super().unsupported_reason(request)
         return CANNOT_DELAY_TEXT if isinstance(request, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
 
     async def _go_to(self, request: debug_commands.GoTo) -> CommandResult:

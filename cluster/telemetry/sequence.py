@@ -7,8 +7,9 @@ from typing import Literal
 import msgspec
 
 # "harm" is what a check blames, "good" is the step that prevents it, and "network" is a fault of the whole picture.
-Tone = Literal["", "harm", "good", "leader", "paused", "down", "network"]
-Condition = Literal["", "paused", "down", "lease"]
+# "failed" is a request that was refused or undone.
+Tone = Literal["", "harm", "good", "leader", "paused", "down", "network", "failed", "log"]
+Condition = Literal["", "paused", "down", "lease", "finished"]
 
 
 class Actor(msgspec.Struct, frozen=True):
@@ -34,6 +35,8 @@ class Step(msgspec.Struct, frozen=True):
         count: How many like events the step stands for.
         record: Where the first of them is recorded, such as "ledger/payd.jsonl:12".
         conditions, sides: Each actor's condition after the step, and the sides of the partition then, if any.
+        longer_texts: In a scrolling picture, the first of these that has room replaces `text`.
+        is_response: Whether the arrow is dotted, to tell it from a request.
     """
 
     at_s: float
@@ -46,6 +49,8 @@ class Step(msgspec.Struct, frozen=True):
     record: str = ""
     conditions: dict[str, Condition] = {}
     sides: tuple[frozenset[str], ...] = ()
+    longer_texts: tuple[str, ...] = ()
+    is_response: bool = False
 
 
 class Sequence(msgspec.Struct, frozen=True):

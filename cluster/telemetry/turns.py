@@ -168,11 +168,13 @@ class ExternalEvent(msgspec.Struct, frozen=True, gc=False):
     """An event outside the nodes in `step`: a fault started or ended, a process changed state, or a check failed.
 
     For a `ProcessChanged`, `previous_state` is the state that the process had before, or "" at its first start.
+    `ending` is said instead of "is down" of a driver whose work is over, as in "has finished".
     """
 
     step: int
     event: FaultBegan | FaultEnded | ProcessChanged | CheckStatusChanged
     previous_state: str = ""
+    ending: str = ""
 
 
 class GapCause(StrEnum):

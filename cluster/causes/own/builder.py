@@ -18,6 +18,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.causes.message_kinds import MessageKind
+from cluster.causes.own.application.endings import describe_ending
 from cluster.causes.own.explainer import ObservedProtocols
 from cluster.causes.own.servers import ServerEvent, build_note
 from cluster.causes.own.states import find_state_change, state_at
@@ -108,6 +109,7 @@ class TraceBuilder:
         self._restarting: set[NodeId] = set()  # the nodes whose next process has no `START` turn yet
         self._starting: set[NodeId] = set()
         self._is_frozen = False
+        self.finishing_host_us: Micros | None = None  # when the final checks began
         self._evidence = self.protocols.explainer.evidence
 
     def _next_step(self, host_us: Micros) -> tuple[int, Micros]:
@@ -279,7 +281,10 @@ class TraceBuilder:
     ) -> None:
         """Add a lab event as a step that is not a turn. `previous_state` is a process's state before its change."""
         step, at_us = self._next_step(event.at_us)
-        self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous_state))
+        ending = ""
+        if isinstance(event, ProcessChanged):
+            ending = describe_ending(self._evidence.records, event, self.finishing_host_us)
+        self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous_state, ending))
 
     def _add_process_change(self, event: ProcessChanged) -> None:
         """Add the start, crash, pause or resumption of a process."""

@@ -312,3 +312,11 @@ class ExperimentsRun(Claim, frozen=True):
     """The effort and the result of the search for causes."""
 
     diagnosis: Diagnosis
+
+
+class EntryCited(Claim, frozen=True):
+    """A request, a response or an event of an application. `entry` is its index in the `RequestTimeline`."""
+
+    entry: int
+    at_us: Micros
+    text: str

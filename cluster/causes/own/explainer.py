@@ -175,6 +175,8 @@ class ObservedExplainer(Explainer):
         state = state_at(trace, node, step)
         is_leader = process != "down" and "role" not in state.fields and _is_leader(trace, node, step)
         leadership = Leadership(True, trace.int_value(node, "term", step)) if is_leader else None
+        if (change := trace.last_process_change(node, step)) and change.ending:
+            process = change.ending
         return (NodeObserved(step, node, process, leadership, list_fields(state)),)
 
     def snapshot_state(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:

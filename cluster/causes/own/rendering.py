@@ -17,6 +17,7 @@ from cluster.causes.own.claims import (
     AlsoViolated,
     CarriersLost,
     CauseFound,
+    EntryCited,
     EvidenceMissing,
     ExperimentsRun,
     FaultDropped,
@@ -192,6 +193,11 @@ def _render_messages_altered(claim: MessagesAltered) -> str:
 def _render_node_observed(claim: NodeObserved) -> str:
     parts = (claim.process_state, describe_effect_list(claim.leadership), format_fields(claim.fields))
     return f"{claim.node}  {', '.join(filter(None, parts))}"
+
+
+@render.register
+def _render_entry(claim: EntryCited) -> str:
+    return claim.text
 
 
 @render.register

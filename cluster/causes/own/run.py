@@ -11,12 +11,14 @@ Invariants:
 from __future__ import annotations
 
 from bisect import bisect_right
+from functools import cached_property
 from operator import itemgetter
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.causes.logged_run import LoggedRun
+from cluster.causes.own.application.timeline import RequestTimeline
 from cluster.causes.own.builder import LabEvent, TraceBuilder
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.causes.own.evidence import SIMULATED_RUN
@@ -93,6 +95,7 @@ class ObservedRun(LoggedRun):
             self.trace.protocols.dialect = replace(build_server_dialect(opened.servers), is_simulated=True)
         self._steps_max = steps_max
         self._state_gap = ""
+        self._lost_responses: set[tuple[Micros, str, str]] = set()  # time, sender and receiver
         self._queue: list[tuple[_SortKey, _QueueEntry]] = []
         self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
         self._violated_state_checks: set[str] = set()
@@ -129,9 +132,19 @@ class ObservedRun(LoggedRun):
     def build_story(self) -> FailureStory | None:
         return build_failure_story(self._evidence.records, self._evidence.diagnosis)
 
+    @cached_property
+    def request_timeline(self) -> RequestTimeline | None:
+        """The requests of an application's finished run, or None if it is another run or none were recorded."""
+        records = self._evidence.records
+        is_application = self.opened.checks or any(server.is_driver for server in self.opened.servers)
+        if self.over and is_application and records.requests:
+            return RequestTimeline(self, records)
+        return None
+
     def add_event(self, event: Event | HistoryLine) -> None:
         """Queue a lab event, or the batch of the router's log that the event carries."""
         self._evidence.records.add(event)
+        self._note_application_event(event)
         match event:
             case traffic.MessagesLogged():
                 self._evidence.unlogged_count += event.skipped
@@ -160,6 +173,15 @@ class ObservedRun(LoggedRun):
                 self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES, 0), event))
             case FaultBegan() | FaultEnded() | FreezeChanged() | ProcessChanged():
                 self._queue.append(((event.at_us, 0, 0), event))
+
+    def _note_application_event(self, event: Event | HistoryLine) -> None:
+        match event:
+            case traffic.PhaseChanged(phase=traffic.PHASE_FINISHING) if self._builder.finishing_host_us is None:
+                self._builder.finishing_host_us = event.at_us
+            case traffic.RequestsLogged() if self._evidence.is_simulated:
+                for request in event.records:
+                    if request.loss == "response":
+                        self._lost_responses.add((request.ended_us, request.target, request.source))
 
     def _add_output(self, event: traffic.StderrLogged) -> None:
         """Make each line of a server a step. A message node's lines are shown with its messages instead."""
@@ -234,6 +256,9 @@ class ObservedRun(LoggedRun):
             self._trim()
 
     def _append_update(self, record: MessageRecord, state: StateReported | None) -> None:
+        is_discarded = (record.changed_us, record.sender, record.dest) in self._lost_responses
+        if is_discarded and record.state == traffic.MESSAGE_DELIVERED:  # to the caller's machine, but not to the caller
+            record = replace(record, state=traffic.MESSAGE_DROPPED, reason="closed")
         self._builder.add_message_update(record, state)
         if record.state in (traffic.MESSAGE_HELD, traffic.MESSAGE_IN_FLIGHT):
             self.undelivered[record.id] = record

@@ -738,6 +738,7 @@ def verify_fault_stopped(claim, facts):
 @verifies(claims.ProcessStateChanged)
 def verify_process_state_changed(claim, facts):
     require((claim.step, claim.state) in facts.truth.process_changes[claim.node], "the process did not change so")
+    require(not claim.ending, "only a driver of an application finishes")
 
 
 @verifies(claims.InvariantViolated)

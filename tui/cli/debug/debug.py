@@ -64,6 +64,8 @@ COMMANDS_HELP = """\
   show [NODES] [PART]    Show node state: log, progress, store, phi, gossip
                          or a field, such as term
   show m906              Show a message, with its whole body
+  requests [ID|all]      List an application's requests; by default, those
+                         of its failure
   drop [m906]            Drop a message in a new branch
   delay [m906] 80ms      Delay a message in a new branch
   crash n3 for 1s        Run a fault, put, rumor or tune in a new branch
@@ -86,7 +88,8 @@ A PATTERN matches a message or an event:
   role leader of n4, term 2, vote, rejected, commit 21 of n1, truncate,
   n3 suspected by n1, n3 cleared, rumor at n7,
   timer, disk, request, get k0, start, crash, pause, fault, partition
-If your own nodes report state, also any field: total, total 7, n1 total > 7"""
+If your own nodes report state, also any field: total, total 7, n1 total > 7
+In an application, also a request: request, R1059, POST from worker, lost"""
 EPILOG = f"""\b
 Examples:
   faultline debug 4 --calm          Open the message timeline of seed 4
@@ -363,6 +366,8 @@ def _open_recording(
     Raise `UsageError` if the recording has no messages.
     """
     from cluster.causes.debugger import ReadOnlyDebugger
+    from cluster.causes.own.application.debugger import RequestDebugger
+    from cluster.causes.own.run import ObservedRun
     from cluster.session.recorded_trace import load_observed_run, load_recorded_run
     from cluster.telemetry.events import LabOpened
     from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
@@ -378,6 +383,8 @@ def _open_recording(
         if run.gap_warning:
             warnings.append(RunWarning(INCOMPLETE_FILE, f"{path}: {run.gap_warning}"))
             print_warnings(warnings[-1:])
+        if isinstance(run, ObservedRun):
+            return RequestDebugger(run, _write_output_file), warnings
         return ReadOnlyDebugger(run, _write_output_file), warnings
     finally:
         recording.close()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from cluster.causes.own.application.timeline import Entry, RequestTimeline
 from cluster.causes.own.exchanges import outcome_step, record_of
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.run import ObservedRun
@@ -15,6 +16,8 @@ from cluster.telemetry.input_kinds import START
 
 def find_story_step(run: ObservedRun, line: StoryLine) -> int:
     """Return the step of the line's event or, if the trace lacks it, the last step up to its time."""
+    if run.request_timeline and (entry := find_story_entry(run.request_timeline, line)):
+        return entry.step
     last = run.step_at_host_time(line.at_us)
     if message := run.trace.find_message(line.message):
         if line.kind == "operation":  # its line has the ID of the request, and the time of the response
@@ -28,6 +31,14 @@ def find_story_step(run: ObservedRun, line: StoryLine) -> int:
     if line.kind == "repair":  # prefer the restart to the end of the fault, which precedes it
         steps = steps[::-1]
     return next((step for step in steps if any(_compare_records(run.trace, step, line))), last)
+
+
+def find_story_entry(timeline: RequestTimeline, line: StoryLine) -> Entry | None:
+    """Return the entry of a line about a request. If the request waited, its line has the time of the response."""
+    if line.request is None:
+        return None
+    entries = timeline.sent if line.at_us == line.request.sent_us else timeline.answered
+    return entries.get(line.request.id)
 
 
 def _compare_records(trace: RunTrace, step: int, line: StoryLine) -> Iterator[bool]:

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from cluster.causes import debug_commands
 from cluster.causes.debugger import CommandResult, WriteFile
 from cluster.causes.descriptions import format_seconds
+from cluster.causes.own.application.debugger import RequestDebugger
 from cluster.causes.own.exchanges import outcome_step, record_of
 from cluster.causes.own.run import ObservedRun
 from cluster.causes.rendering import format_violation
@@ -67,7 +68,7 @@ class ProgramBranch(ObservedRun):
         self.began_us = next((event.at_us for event in phases if event.phase == PHASE_RUNNING), END_OF_TIME_US)
 
 
-class ProgramDebugger(BranchingDebugger[ProgramBranch]):
+class ProgramDebugger(BranchingDebugger[ProgramBranch], RequestDebugger[ProgramBranch]):
     """Debugs the run that `program` makes of a repro's setup, and its branches."""
 
     def __init__(self, program: Program, repro: ProgramRepro, write: WriteFile) -> None:
@@ -239,6 +240,7 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch]):
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
         **BranchingDebugger.handlers,
+        **RequestDebugger.handlers,
         debug_commands.LabCommand: _apply_command,
         debug_commands.Experiment: _run_experiment,
         debug_commands.DropFault: _drop_fault,
