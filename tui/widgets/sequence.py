@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping
 from itertools import pairwise
 from typing import Final
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from cluster.telemetry.sequence import Actor, Sequence, Step
@@ -33,11 +34,19 @@ SYMBOLS: Final = [
 _GUTTER_WIDTH = 7  # for the times
 _PITCH_MIN = 9  # narrower cards cannot hold a word
 _PITCH_MAX = 28  # longer arrows separate a label from its ends
+_SCROLLING_GUTTER_WIDTH = 9  # for the selection's mark, and times with milliseconds
+_SCROLLING_PITCH_MAX = 60  # holds a request and its result
 _CARD_WIDTH_MAX = 24
 _CARDS_SPARE_HEIGHT = 8  # with fewer rows for the steps, the cards shrink to their names
-_STYLES: Final = {"": "text", "harm": "bad", "down": "dead", "network": "cut"}
+_STYLES: Final = {"": "text", "harm": "bad", "down": "dead", "network": "cut", "failed": "warn", "log": "dim"}
 _MARKS: Final = {"harm": "✖ ", "good": "✓ ", "leader": "★ "}
-_LIFELINES: Final = {"": ("│", "faint"), "paused": ("█", "paused"), "down": ("╎", "dead"), "lease": ("▒", "leader")}
+_LIFELINES: Final = {
+    "": ("│", "faint"),
+    "paused": ("█", "paused"),
+    "down": ("╎", "dead"),
+    "lease": ("▒", "leader"),
+    "finished": (" ", ""),
+}
 
 
 def render_sequence(sequence: Sequence, width: int, height: int, *, minor_texts: Collection[str] = ()) -> list[Row]:
@@ -53,6 +62,25 @@ def render_sequence(sequence: Sequence, width: int, height: int, *, minor_texts:
         top = _draw_names(canvas, actors, centers, pitch)
     _Steps(canvas, sequence, centers, left - _GUTTER_WIDTH).draw(top, minor_texts)
     return canvas.to_rows()
+
+
+def render_scrolling(sequence: Sequence, selected: int, width: int, height: int) -> list[tuple[int | None, Row]]:
+    """Draw the actors' names, and the steps that fit around the selected one. Each row has the index of its step."""
+    room = width - _SCROLLING_GUTTER_WIDTH
+    nearest = sorted(range(len(sequence.steps)), key=lambda index: abs(index - selected))
+    actors = _keep_actors(sequence.actors, [sequence.steps[index] for index in nearest], room // _PITCH_MIN)
+    # The outer lifelines stand near the edges, so that more labels fit inside their arrows.
+    margin = min(room // len(actors), max(cell_len(actor.id) for actor in actors) + 2)
+    gaps = max(1, len(actors) - 1)
+    pitch = min(_SCROLLING_PITCH_MAX, (room - margin) // gaps)
+    left = _SCROLLING_GUTTER_WIDTH + (room - pitch * gaps) // 2
+    centers = {actor.id: left + pitch * index for index, actor in enumerate(actors)}
+    canvas = Canvas(width, height)
+    top = _draw_names(canvas, actors, centers, pitch)
+    if len(actors) < len(sequence.actors):
+        canvas.put(0, 0, f"{len(sequence.actors) - len(actors)} more", "dim")
+    indexes = _Steps(canvas, sequence, centers, _SCROLLING_GUTTER_WIDTH - _GUTTER_WIDTH).draw_nearest(top, nearest)
+    return [(indexes.get(y), row) for y, row in enumerate(canvas.to_rows())]
 
 
 def render_cards(actors: tuple[Actor, ...], width: int) -> list[Row]:
@@ -78,9 +106,13 @@ def render_step_line(step: Step) -> Row:
 def _select_actors(sequence: Sequence, count_max: int) -> tuple[Actor, ...]:
     """Keep the actors of the most important steps. The steps of the others become banners."""
     ranked = sorted(sequence.steps, key=lambda step: not step.tone)
+    return _keep_actors(sequence.actors, ranked, count_max)
+
+
+def _keep_actors(actors: tuple[Actor, ...], ranked: list[Step], count_max: int) -> tuple[Actor, ...]:
     ids = dict.fromkeys([name for step in ranked for name in (step.sender, step.receiver) if name])
-    kept = list(ids | dict.fromkeys(actor.id for actor in sequence.actors))[: max(0, count_max)]
-    return tuple(actor for actor in sequence.actors if actor.id in kept)
+    kept = list(ids | dict.fromkeys(actor.id for actor in actors))[: max(0, count_max)]
+    return tuple(actor for actor in actors if actor.id in kept)
 
 
 def _put(canvas: Canvas, x: int, y: int, span: Span, width: int) -> None:
@@ -187,6 +219,47 @@ class _Steps:
             for y, line in enumerate(lines, top - len(lines)):
                 self._canvas.put(self._times_x, y, line.rjust(_GUTTER_WIDTH - 1), "dim")
 
+    def draw_nearest(self, top: int, nearest: list[int]) -> dict[int, int]:
+        """Draw as many of the steps at these indexes as fit, and mark the first. Return the index for each row."""
+        shown: dict[int, Step] = {}
+        free = self._canvas.height - top
+        for index in nearest:
+            step = self._lengthen(self._steps[index])
+            free -= 1 + self._needs_row_above(step)
+            if free < 0:
+                break
+            shown[index] = step
+        indexes = {}
+        y = top
+        for index, step in sorted(shown.items()):
+            has_row_above = self._needs_row_above(step)
+            for _ in range(1 + has_row_above):
+                self._draw_lifelines(y, step)
+                indexes[y] = index
+                y += 1
+            self._draw_step(y - 1, step, has_row_above=has_row_above)
+            seconds = f"{step.at_s:6.3f}"[:6].rstrip(".")  # a long run loses decimals
+            if index == nearest[0]:
+                self._canvas.put(0, y - 1, f"▸{seconds} s", "key+inverse")
+            else:
+                self._canvas.put(1, y - 1, f"{seconds} s", "dim")
+        if shown and 0 < min(shown) < nearest[0]:
+            self._canvas.put(0, top, "↑", "key")
+        if shown and nearest[0] < max(shown) < len(self._steps) - 1:
+            self._canvas.put(0, y - 1, "↓", "key")
+        return indexes
+
+    def _lengthen(self, step: Step) -> Step:
+        """Use the first longer text that fits inside the arrow. Only the last may stand beside a short arrow."""
+        longer = step
+        for text in step.longer_texts:
+            longer = replace(step, text=text)
+            if self._fits_inside(longer):
+                return longer
+        if self._fits_inside(step) or self._needs_row_above(longer):
+            return step
+        return longer
+
     def _select(self, height: int, minor_texts: Collection[str]) -> list[int]:
         """Return the indexes of the steps that fit. The current one, the harm and its faults matter most."""
         indexes = range(len(self._steps))
@@ -275,7 +348,7 @@ class _Steps:
         if ends := self._find_ends(step):
             start, end = ends
             low, high = sorted(ends)
-            canvas.put(low + 1, y, ("━" if step.tone in _MARKS else "─") * (high - low - 1), style)
+            canvas.put(low + 1, y, _choose_shaft(step) * (high - low - 1), style)
             tip = "╳" if step.is_blocked else "▶" if start < end else "◀"
             canvas.put(end - 1 if start < end else end + 1, y, tip, f"{style}+bold")
             x = (low + high + 1 - cell_len(label)) // 2
@@ -291,6 +364,9 @@ class _Steps:
             canvas.put(center, y, *_mark_note(step, style))
             if not (x := self._place_beside(label, center, center)):
                 x, y = center - cell_len(label) // 2, y - 1
+        elif step.tone == "log":
+            x = self._left
+            label_style = style
         else:
             names = " → ".join(filter(None, (step.sender, step.receiver)))
             label = f" {names}:{label}" if names else label
@@ -298,6 +374,12 @@ class _Steps:
             canvas.put(first + 1, y, "┄" * (last - first - 1), style)
             x = (first + last - cell_len(label)) // 2
         _put(canvas, max(self._left, min(x, canvas.width - cell_len(label))), y, (label, label_style), room)
+
+
+def _choose_shaft(step: Step) -> str:
+    if step.tone in _MARKS:
+        return "━"
+    return "┄" if step.is_response else "─"
 
 
 def _mark_note(step: Step, style: str) -> Span:

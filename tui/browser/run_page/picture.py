@@ -7,6 +7,7 @@ from pathlib import PurePath
 
 from msgspec.structs import replace
 
+from cluster.causes.own.application.wording import build_request_arrow, build_response_arrow
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.telemetry.sequence import Actor, Condition, Sequence, Step, Tone
 from tui.browser.run_page.timeline import Timeline
@@ -14,9 +15,16 @@ from tui.widgets.sequence import render_sequence
 
 _WIDTH = 128  # columns of the page's monospace font
 _CARDS_HEIGHT = 4
-_RESULT_CHARS_MAX = 22  # fits inside an arrow; the story above the picture has the rest
 _CONDITIONS: dict[str, Condition] = {"pause": "paused", "crash": "down", "stop": "down", "power": "down"}
-_CLASSES = {"bad": "fail", "dead": "fail", "paused": "fault", "cut": "fail", "faint": "faint", "dim": "faint"}
+_CLASSES = {
+    "bad": "fail",
+    "dead": "fail",
+    "paused": "fault",
+    "warn": "fault",
+    "cut": "fail",
+    "faint": "faint",
+    "dim": "faint",
+}
 
 
 def draw_story(story: FailureStory, run: Timeline, escape: Callable[[str], str]) -> str:
@@ -24,7 +32,7 @@ def draw_story(story: FailureStory, run: Timeline, escape: Callable[[str], str])
     if not any(line.request for line in story.lines):
         return ""
     names = {server.node: server.name for server in run.view.servers}
-    steps = [step for line in story.lines for step in _list_steps(line, story.headline, names, run)]
+    steps = [step for line in story.lines for step in _list_steps(line, story, names, run)]
     steps.sort(key=lambda step: step.at_s)
     conditions: dict[str, Condition] = {}
     for index, step in enumerate(steps):
@@ -43,23 +51,26 @@ def _wrap(html: str, style: str) -> str:
     return f"<span class={name}>{html}</span>" if name else html
 
 
-def _list_steps(line: StoryLine, headline: str, names: Mapping[str, str], run: Timeline) -> Iterator[Step]:
+def _list_steps(line: StoryLine, story: FailureStory, names: Mapping[str, str], run: Timeline) -> Iterator[Step]:
     """Yield the steps of a line. Their `conditions` are only those that they change."""
+
+    def name(node: str) -> str:
+        return names.get(node, node)
+
     at_s = run.to_seconds(line.at_us)
-    ends = [names.get(node, node) for node in line.nodes]
+    ends = list(map(name, line.nodes))
     receiver = ends[0] if len(ends) == 1 else ""
     if request := line.request:
-        yield Step(at_s, line.label, ends[0], ends[1])
-        if request.result:
-            result = request.result[:_RESULT_CHARS_MAX] + "…" * (len(request.result) > _RESULT_CHARS_MAX)
-            is_lost = bool(request.loss)
-            text, ended_s = f"lost: {result}" if is_lost else result, run.to_seconds(request.ended_us)
-            yield Step(ended_s, text, ends[1], ends[0], "network" if is_lost else "", is_blocked=is_lost)
+        yield build_request_arrow(request, run.to_seconds(request.sent_us), name, story.followed_id)
+        if request.result or request.loss:
+            yield build_response_arrow(request, run.to_seconds(request.ended_us), name, story.followed_id)
     elif line.is_wrong:
-        yield Step(at_s, headline, tone="harm")
+        yield Step(at_s, story.headline, tone="harm")
     elif line.kind == "repair" or line.verb in _CONDITIONS:
         condition = _CONDITIONS.get(line.verb, "")
         tone: Tone = "paused" if condition == "paused" else "down" if condition else ""
         yield Step(at_s, line.text, receiver=receiver, tone=tone, conditions=dict.fromkeys(ends, condition))
+    elif line.kind == "exit":
+        yield Step(at_s, line.text, receiver=receiver)
     elif line.verb != "lose-response":  # the arrow of the response shows that
         yield Step(at_s, line.text, receiver=receiver, tone="network")

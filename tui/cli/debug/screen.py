@@ -134,6 +134,10 @@ async def _run_debugger_screen(
         mode = DebuggerMode(run)
     else:
         mode = ProgramDebuggerMode(run) if source is RunSource.SIMULATION else UserNodeTimelineMode(run)
+        if run.view.branch.requests is not None:
+            from tui.modes.own.request_debugger.mode import RequestDebuggerMode
+
+            mode = RequestDebuggerMode(run)
         own_lab = replace(own_lab, servers=())  # the dashboard for servers has neither a timeline nor a picture
     async with mirror_modes(share) as modes:
         app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode, *modes], begin))

@@ -315,7 +315,7 @@ class DebuggerController(Controller):
             if reasons := causality.why_entries(view, ui):
                 reason = reasons[min(self._state.why_index, len(reasons) - 1)]
                 self._focus_pane(DIAGRAM_PANE)
-                self._navigator.go_to(reason.step, reason.message_id)
+                self._navigator.go_to_reason(reason)
         elif row is not None and row.kind == FOLD:
             self._navigator.expand_fold(row)
         elif not ui.zoom:
@@ -393,10 +393,8 @@ class DebuggerController(Controller):
         if command_name(line) == "pdb":  # a small terminal does not show the output pane
             self._navigator.show_notice(" ".join(self._view.output_lines))
             self._target.clear_output()
-        if destination is not None and destination.is_newest_row:
-            self._navigator.go_to_end()
-        elif destination is not None:
-            self._navigator.go_to(destination.step, destination.message)
+        if destination is not None:
+            self._navigator.go_to_destination(destination)
         if self._view.output_lines is not previous_output:
             self._store.dispatch(r.StateChanged(replace(self._state, why_index=0)))
             if focus_output and self._view.command and self._store.ui.screen == "timeline":

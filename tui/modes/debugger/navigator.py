@@ -8,10 +8,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, DiagramRow
+from cluster.causes.reasons import Reason
 from tui.modes.debugger.panes import causality, selection
 from tui.modes.debugger.panes.diagram import row_index_at_line
 from tui.modes.debugger.search import SearchController
 from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.target import Destination
 from tui.modes.debugger.view import DebugView
 from tui.shell import reducer as r
 from tui.shell.store import Store
@@ -33,6 +35,15 @@ class DiagramNavigator:
         self._set_state(
             replace(state, why_index=self._why_index_after_move, match_number=match_number, match_count=match_count)
         )
+
+    def go_to_destination(self, destination: Destination) -> None:
+        if destination.is_newest_row:
+            self.go_to_end()
+        else:
+            self.go_to(destination.step, destination.message)
+
+    def go_to_reason(self, reason: Reason) -> None:
+        self.go_to(reason.step, reason.message_id)
 
     def go_to_start(self) -> None:
         self._select(row=0, message_id=0)
@@ -145,7 +156,8 @@ class DiagramNavigator:
     def _select(self, **fields: object) -> None:
         """Set `fields` of the `DebuggerState`, and reset the fields that described the previous selection."""
         self.search.cancel_queued_jumps()
-        state = replace(self._state, why_index=self._why_index_after_move, match_number=0, step_override=0, notice="")
+        state = replace(self._state, why_index=self._why_index_after_move, match_number=0, notice="")
+        state = replace(state, step_override=0, time_override_us=0)
         self._set_state(replace(state, **fields))
 
     def _set_state(self, state: DebuggerState) -> None:

@@ -24,8 +24,14 @@ from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.diagram import Diagram
 from cluster.causes.diagram_rows import HELD, DiagramRow
 from cluster.causes.logged_run import LoggedRun
+from cluster.causes.own.application.debugger import RequestDebugger
+from cluster.causes.own.application.queries import EntryMatch
+from cluster.causes.own.application.rows import select_followed
+from cluster.causes.own.application.timeline import Entry
+from cluster.causes.own.claims import EntryCited
 from cluster.causes.own.failure_story.steps import find_story_step
 from cluster.causes.own.run import ObservedRun
+from cluster.causes.patterns import Match
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
@@ -55,6 +61,7 @@ class DebugRun(DebugTarget):
         self._branches: dict[str, Branch] = {}
         self._folds_logs = not isinstance(debugger.run, LogRun)
         self._debugger_lock = asyncio.Lock()
+        self.selected_entry: Entry | None = None  # in an application, the request from which commands start
         self._blame = BlameWorker()
         self.on_change: Callable[[DebugView], None] = lambda view: None
         self.view = DebugView(
@@ -95,8 +102,20 @@ class DebugRun(DebugTarget):
             return build_branch(run)
         story = run.build_story()
         steps = tuple(find_story_step(run, line) for line in story.lines) if story else ()
-        diagram = Diagram(run.trace, steps, folds_logs=self._folds_logs)
-        return replace(build_branch(run, diagram=diagram), story=story, story_steps=steps)
+        # A request's step is the sending of its packet, which would be a blank row among the packets.
+        pinned = [step for step in steps if not (run.request_timeline and _sends_packet(run, step))]
+        diagram = Diagram(run.trace, pinned, folds_logs=self._folds_logs)
+        branch = replace(build_branch(run, diagram=diagram), story=story, story_steps=steps)
+        requests = run.request_timeline
+        if requests is None:
+            return branch
+        followed_id = ""
+        if story:
+            followed_id = story.followed_id
+        elif run.parent:  # a branch that passes shows what becomes of the same ID
+            followed_id = self._branches[run.parent].followed_id
+        followed = select_followed(requests, followed_id, story)
+        return replace(branch, requests=requests, followed_id=followed_id, followed=followed)
 
     async def toggle_log_lines(self) -> None:
         """Unfold or fold the servers' log lines in every branch."""
@@ -158,11 +177,12 @@ class DebugRun(DebugTarget):
         """
         debugger = self._debugger
         debugger.step = min(step, debugger.run.steps_available)
+        if isinstance(debugger, RequestDebugger) and self.selected_entry and self.selected_entry.step == step:
+            debugger.go_to_entry(self.selected_entry)
         if isinstance(command, debug_commands.GoTo) and command.position.pattern is not None:
-            hit = next(
-                (hit for hit in debugger.run.find_matches(command.position.pattern, step) if hit.step > step), None
-            )
-            if hit is not None:
+            found = debugger.find_matches(command.position.pattern)
+            hit = next((hit for hit in found if hit.step > step or isinstance(hit, EntryMatch)), None)
+            if hit is not None and not isinstance(hit, EntryMatch):
                 return Destination(hit.step, hit.message_id), {}
         if isinstance(command, debug_commands.Drop | debug_commands.DelayMessage) and command.message_id:
             debugger.execute(f"to m{command.message_id}")  # just before its delivery
@@ -174,18 +194,33 @@ class DebugRun(DebugTarget):
                 if isinstance(command, debug_commands.GoTo) and command.position.kind == "message"
                 else 0
             )
-            return Destination(answer.step + bool(number), number), {}
+            entry = debugger.entry if isinstance(debugger, RequestDebugger) else None
+            return Destination(answer.step + bool(number), number, entry=entry), {}
         if answer.branch != branch_name:
             next_step = answer.step + isinstance(command, debug_commands.Drop | debug_commands.DelayMessage)
-            return Destination(next_step, getattr(command, "message_id", 0)), CLEARED_OUTPUT_FIELDS
+            return Destination(
+                next_step, getattr(command, "message_id", 0), is_other_branch=True
+            ), CLEARED_OUTPUT_FIELDS
         text = answer.text[answer.first_ui_line :]
-        hits = tuple([Reason(hit.step, hit.text, hit.message_id) for hit in answer.matches])
+        hits = tuple(map(_cite_match, answer.matches))
         output: dict[str, object] = {
             "command": line,
             "output_lines": text,
-            "reasons": answer.reasons if isinstance(command, debug_commands.Why) else hits,
+            "reasons": answer.reasons
+            if isinstance(command, debug_commands.Why | debug_commands.ListRequests)
+            else hits,
         }
         return Destination(answer.step) if answer.step != step else None, output
+
+
+def _sends_packet(run: ObservedRun, step: int) -> bool:
+    return any(turn.sent for turn in run.trace.turns_at(step))
+
+
+def _cite_match(match: Match) -> Reason:
+    if isinstance(match, EntryMatch):
+        return Reason(match.step, match.text, claim=EntryCited(match.step, match.entry, match.at_us, match.text))
+    return Reason(match.step, match.text, match.message_id)
 
 
 def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagram: Diagram | None = None) -> Branch:

@@ -47,9 +47,12 @@ class SearchController:
 
     def open(self) -> None:
         last = self._store.ui.filter
-        hint = BODY_SEARCH_HINT if self._protocols.has_user_nodes else SEARCH_HINT
+        hint = self._choose_hint()
         preview = hints(hint, *((f"Press enter to search for '{last}' again.",) if last else ()))
         self._store.dispatch(r.PromptOpened(Prompt("find:", "/", "", preview)))
+
+    def _choose_hint(self) -> str:
+        return BODY_SEARCH_HINT if self._protocols.has_user_nodes else SEARCH_HINT
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the search prompt."""

@@ -25,6 +25,7 @@ class DebuggerState(ModeState, frozen=True):
         row: Index of the selected row among the visible rows.
         message_id: The selected message among those in that row. 0 selects the one that affected its receiver most.
         step_override: The selected step. 0 selects the step that the row shows.
+        time_override_us: The time of a selected request, which can lie between two steps, or 0.
         expanded_folds: The first step of each fold that the user has expanded.
         why_index: Index of the selected entry in the WHY pane, which lists causes or command output.
         match_number: Position of the selected search match, from 1; 0 if the selection is not a match.
@@ -42,6 +43,7 @@ class DebuggerState(ModeState, frozen=True):
     row: int = 0
     message_id: int = 0
     step_override: int = 0
+    time_override_us: int = 0
     expanded_folds: tuple[int, ...] = ()
     why_index: int = 0
     match_number: int = 0

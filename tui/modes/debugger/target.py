@@ -8,6 +8,7 @@ from typing import Final, Protocol
 import msgspec
 from msgspec.structs import replace
 
+from cluster.causes.own.application.timeline import Entry
 from tui.modes.debugger.view import DebugView
 
 # The `DebugView` field values that clear the command output.
@@ -21,11 +22,14 @@ class Destination(msgspec.Struct, frozen=True):
         step: The number of the trace event to select.
         message: The ID of the message to select, or 0 for none.
         is_newest_row: Whether to select the last row instead of `step` and `message`.
+        entry: The request or response of an application to select, if any.
     """
 
     step: int
     message: int = 0
     is_newest_row: bool = False
+    is_other_branch: bool = False
+    entry: Entry | None = None
 
 
 class DebugTarget(Protocol):

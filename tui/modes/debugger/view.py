@@ -5,12 +5,13 @@ Views are immutable, except for the traces that they refer to, which are append-
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import msgspec
 
 from cluster.causes.diagram_rows import DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.own.application.timeline import Entry, RequestTimeline
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.reasons import Reason
 from cluster.causes.trace import RunTrace
@@ -35,6 +36,8 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
         violation: The invariant violation at the last step, with its evidence; "" if there is none so far.
         own_lab: Describes the lab, if its nodes are user-supplied.
         story, story_steps: The story of such a lab's failure, and the step of each of its lines.
+        requests: Those of an application.
+        followed_id, followed: The ID that its failed check names, and the entries that concern that failure.
     """
 
     name: str
@@ -54,6 +57,9 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     own_lab: LabOpened | None = None
     story: FailureStory | None = None
     story_steps: tuple[int, ...] = ()
+    requests: RequestTimeline | None = None
+    followed_id: str = ""
+    followed: Sequence[Entry] = ()
 
 
 class DebugView(ModeView, frozen=True, eq=False, kw_only=True):

@@ -16,6 +16,7 @@ from cluster.causes.claims import InvariantViolated, Omitted
 from cluster.causes.conclusions import conclude
 from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
+from cluster.causes.own.claims import EntryCited
 from cluster.causes.reasons import Reason, in_time_order, render_reasons
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause, explain_message, explain_turn, find_causing_turn
@@ -44,7 +45,14 @@ def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     reasons = view.reasons or (causal_chain(view, ui) if not view.command else ())
     if _lists_evidence(view):  # within a step, the lines of a witness or a stack trace keep their order
         return tuple(sorted(map(_name_omitted, reasons), key=lambda reason: reason.step))
+    if _lists_requests(view):
+        return reasons
     return in_time_order(reasons) if why_conclusion(view, ui) else reasons
+
+
+def _lists_requests(view: DebugView) -> bool:
+    """Such output has a heading, and is in time order already."""
+    return bool(view.reasons) and isinstance(view.reasons[0].claim, EntryCited) and command_name(view.command) != "find"
 
 
 def _name_omitted(reason: Reason) -> Reason:
@@ -67,6 +75,8 @@ def why_conclusion(view: DebugView, ui: UiState) -> str:
         return _conclude_chain(view.branch.trace, causal_chain(view, ui))
     if _lists_evidence(view):
         return view.branch.trace.protocols.name_servers(view.reasons[0].text)
+    if _lists_requests(view):
+        return view.output_lines[0]
     if view.branch.trace.protocols.has_user_nodes:  # only some answers have a conclusion
         return _conclude_chain(view.branch.trace, view.reasons) if command_name(view.command) == "why" else ""
     is_answer = view.reasons and view.reasons[0].claim is not None  # search results have no claims

@@ -153,6 +153,8 @@ def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
                 faults.append(f"#{number} ended ({why})")
             case CheckStatusChanged(check_name=check_name, evidence=evidence):
                 faults.append(f"✖ {format_violation(check_name, evidence)}")
+            case ProcessChanged(node=node) if external_event.ending:
+                faults.append(f"{node} {external_event.ending}")
             case ProcessChanged(node=node, state=state):
                 is_resumed = state == "up" and external_event.previous_state == "paused"
                 event = "resume" if is_resumed else _EVENT_BY_PROCESS_STATE.get(state, "start")

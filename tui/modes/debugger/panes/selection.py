@@ -159,6 +159,8 @@ def selected_step(view: DebugView, ui: UiState) -> int:
 
 
 def selected_time_us(view: DebugView, ui: UiState) -> Micros:
+    if at_us := debugger_state(ui).time_override_us:
+        return at_us
     return view.branch.time_of_step(min(selected_step(view, ui), view.branch.step_count))
 
 

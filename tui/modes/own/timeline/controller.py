@@ -44,7 +44,7 @@ NO_MESSAGE_NOTICE = "no message in this row: select one with ↑ ↓, or expand 
 READ_ONLY_NOTICE = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
 
 
-class _UserNodeNavigator(DiagramNavigator):
+class UserNodeNavigator(DiagramNavigator):
     """Jumps to a row's cause or effect using only messages, because a user-supplied node's state is not visible."""
 
     def go_to_cause(self) -> None:
@@ -73,7 +73,7 @@ class _UserNodeNavigator(DiagramNavigator):
 class ProgramDebuggerController(DebuggerController):
     """Controls the debugger for a simulated run of the user's program, in which commands create branches."""
 
-    navigator_class = _UserNodeNavigator
+    navigator_class = UserNodeNavigator
 
     def __init__(self, context: Context, target: DebugTarget | None) -> None:
         super().__init__(context, target)
@@ -107,7 +107,13 @@ class ProgramDebuggerController(DebuggerController):
         if steps := self._view.branch.story_steps:
             index = min(max(0, index), len(steps) - 1)
             self._store.dispatch(StateChanged(replace(self._state, story_selection=(self._view.current_name, index))))
-            self._navigator.go_to(steps[index])
+            self._go_to_story_line(index)
+
+    def _go_to_story_line(self, index: int) -> None:
+        self._navigator.go_to(self._view.branch.story_steps[index])
+
+    def _show_evidence(self) -> None:
+        self.run_command("why violation", focus_output=True)
 
     def move_selection(self, by: int) -> None:
         if not self._is_story_focused:
@@ -135,7 +141,7 @@ class ProgramDebuggerController(DebuggerController):
         elif is_in_story and action.name == "why-selected" and (shown := self._view.branch.story):
             violations = list_violations(self._view.branch.trace)
             self._navigator.go_to(next((step for step, each in violations if each.check_name == shown.check), 0))
-            self.run_command("why violation", focus_output=True)
+            self._show_evidence()
         else:
             if action.name == "why-selected" and story.is_shown(self._view, self._store.ui):
                 self._close_story()

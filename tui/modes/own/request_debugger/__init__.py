@@ -1,0 +1,1 @@
+"""The debugger of an application: its requests as a sequence picture, the selected one in full, and the logs."""
