@@ -13,10 +13,11 @@ def describe_ending(records: StoryRecords, event: ProcessChanged, finishing_us: 
     is_driver = any(server.node == event.node and server.is_driver for server in servers)
     if event.state != "down" or not is_driver:
         return ""
-    if event.reason == "exited with 0":
-        return "has finished"
-    for other in records.context:  # in a simulation, the reason lacks the status
-        if isinstance(other, UnexpectedExit) and (other.process, other.at_us) == (event.node, event.at_us):
+    for other in records.context:
+        if not isinstance(other, UnexpectedExit) or other.process != event.node:
+            continue
+        # In a simulation, the two events of an exit share their time. In real time, they share their description.
+        if other.at_us == event.at_us or other.description == event.reason:
             return "has finished" if other.exit_code == 0 else ""
     if finishing_us is not None and finishing_us <= event.at_us:
         return "is stopped for the checks"
