@@ -24,7 +24,9 @@ def conclude(trace: RunTrace, answer: Sequence[Claim], injected_bugs: Sequence[s
         text = _ask_protocols(trace, chain)
         return f"{text}." if text else ""
     if isinstance(chain[0], claims.InvariantViolated):
-        return _conclude_violation(chain[0], [name for name in injected_bugs if name in INJECTED_BUGS])
+        text = _conclude_violation(chain[0], [name for name in injected_bugs if name in INJECTED_BUGS])
+        cause = _ask_protocols(trace, chain)
+        return f"{text} {cause}." if cause else text
     text = _ask_protocols(trace, chain) or _conclude_generic(chain)
     # `why n3` also asks about the node's present state, unless n3 changed its role at this very step.
     active = [

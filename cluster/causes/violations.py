@@ -70,9 +70,9 @@ def explain_violation(
     - The causes, as found by the protocol that defines the invariant.
     - The run's injected bugs, if there is no proof.
     """
-    explainer = trace.protocols.explainer_of_invariant(violation.check_name)
     cited_nodes = [node for node in nodes if any(claim.node == node for claim in proof)]
     detail = violation.detail or ViolationDetail()
+    explainer = trace.protocols.explainer_of_invariant(detail.expected or violation.check_name)
     proof_steps = tuple(sorted(claim.step for claim in proof))
     query = ViolationQuery(step, violation.check_name, detail, tuple(cited_nodes) if proof else None, proof_steps)
     causes = explainer.explain_violation(trace, query, nodes)

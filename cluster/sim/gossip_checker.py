@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from cluster.check.invariants import GOSSIP_MONITORS, Monitors
 from cluster.check.invariants.gossip_convergence import GossipConvergence
 from cluster.check.invariants.gossip_sample import GossipSample, build_gossip_sample
+from cluster.check.violation import OK
 from cluster.core.types import Micros
 from cluster.telemetry.events import Event, PeerStatus
 
@@ -36,6 +37,11 @@ class GossipChecker:
     def exercised(self) -> dict[str, int]:
         """Return how many cases of each invariant were checked. An invariant with 0 cases is not verified."""
         return {monitor.name: monitor.checked for monitor in self._monitors.monitors}
+
+    def list_notes(self) -> tuple[str, ...]:
+        """Return what the monitors could not judge."""
+        statuses = self._monitors.statuses().values()
+        return tuple(status.evidence for status in statuses if status.state == OK and status.evidence)
 
     def check_event(self, event: Event | GossipSample) -> None:
         """Feed an event to the monitors.

@@ -38,6 +38,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
         unchecked_reason: The reason why part of the client history could not be checked, or "".
         gossip_cases: For each gossip and failure detector invariant, the number of times that it was checked.
         raft_cases: Whether each Raft invariant, and linearizability, had a case.
+        gossip_notes: What the gossip and failure detector checks could not judge.
     """
 
     setup: Setup
@@ -59,6 +60,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     gossip_cases: dict[str, int] = {}
     skips: Skips = msgspec.field(default_factory=Skips)
     raft_cases: dict[str, bool] = {}
+    gossip_notes: tuple[str, ...] = ()
 
 
 def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
@@ -124,4 +126,5 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
         later_violation=next(later, None),
         skips=world.checker.skips,
         raft_cases=world.checker.find_cases(),
+        gossip_notes=world.gossip_checker.list_notes(),
     )

@@ -93,6 +93,7 @@ class SweepTotals(BaseTotals):
     skips: Skips = msgspec.field(default_factory=Skips)
     template: Setup = Setup(seed=0, fault_kinds=())  # the setup of every run, apart from the seed
     cases: Counter[str] = msgspec.field(default_factory=Counter)  # by check, including those with none
+    gossip_notes: list[str] = msgspec.field(default_factory=list)  # of the first seed that has any
 
     def derive_verdict(self) -> RunVerdict:
         """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
@@ -119,7 +120,7 @@ class SweepTotals(BaseTotals):
         return not (counters.leader_changes and (counters.acked or (self.script_results and counters.reads)))
 
     def list_notes(self) -> list[str]:
-        return describe_implied_settings(self.template) + list_line_notes(self.script_results)
+        return describe_implied_settings(self.template) + list_line_notes(self.script_results) + self.gossip_notes
 
     def list_warnings(self) -> list[RunWarning]:
         """List what the user asked for and the sweep did not test. Warnings do not change the verdict."""
@@ -150,6 +151,8 @@ class SweepTotals(BaseTotals):
         self.unchecked_seeds += bool(outcome.unchecked_reason)
         self.rejected_lines.update(outcome.rejected_lines)
         self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
+        if not self.gossip_notes:
+            self.gossip_notes = [f"seed {outcome.setup.seed}: {note}" for note in outcome.gossip_notes]
         self.cases.update(outcome.raft_cases | outcome.gossip_cases)
         # A monitor can find a violation in an event that it does not count as a case.
         self.cases.update(each.check_name for each in (outcome.violation, outcome.later_violation) if each)

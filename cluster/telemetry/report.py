@@ -30,7 +30,7 @@ from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.stalls import StallReport, StallSummary
 from cluster.telemetry.traffic import CrashObserved, RunChecked, StderrLogged
 from cluster.telemetry.tuning_report import TuningReport
-from cluster.telemetry.unchecked import find_unchecked
+from cluster.telemetry.unchecked import find_unchecked, list_unjudged_silences
 from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClassifiedSuspicion, ClusterView, SuspicionCause
 from cluster.text.dead_threads import DeadThreads
@@ -489,7 +489,7 @@ class LabReport(Report, kw_only=True):
             verdict=verdict,
             unchecked=find_unchecked(reporter.view),
             script=script,
-            notes=stalls.notes + list_line_notes(script),
+            notes=stalls.notes + list_line_notes(script) + list_unjudged_silences(reporter.view),
             warnings=reporter.list_warnings(),
             reporter=reporter,
             stalls=stalls,

@@ -16,7 +16,7 @@ from cluster.telemetry.view import ClusterView
 _LIVE_GOSSIP_LACKS: Final = {
     gossip.MONOTONIC_VERSIONS: "no gossip round",
     gossip.DELETED_KEYS: "no deleted gossip key",
-    gossip.SILENT_SUSPECTED: "no long silence",
+    gossip.SILENT_SUSPECTED: "no long silence to judge",
     gossip.LOCAL_PAUSE: "no long pause",
     gossip.MARKED_UP: "no return of a suspected node",
 }
@@ -59,6 +59,12 @@ def find_unchecked(view: ClusterView) -> dict[str, str]:
     state_gaps = {name: lack for name, lack in view.traffic.counts.state_gaps.items() if name not in ran}
     unfinished = dict.fromkeys(list_pending_checks(view), "no end of the run")
     return explain_unchecked(counts) | unfinished | unpublished | state_gaps
+
+
+def list_unjudged_silences(view: ClusterView) -> list[str]:
+    """Return the note of the check of silent nodes, if it passed but could not judge a silence."""
+    check = view.checks.get(gossip.SILENT_SUSPECTED)
+    return [check.evidence] if check and check.state == "ok" and check.evidence else []
 
 
 def list_pending_checks(view: ClusterView) -> list[str]:

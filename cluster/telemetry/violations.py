@@ -8,6 +8,9 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.exits import UnexpectedExit
 from cluster.telemetry.work import StalledKind
 
+EXPECTED_SUSPICION = "suspected"
+EXPECTED_TRUST = "not suspected"
+
 
 class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     """The nodes, key and values involved in a violation.
@@ -23,6 +26,7 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
         hint: A phrase about that exit, for display.
         progress: For a server that is still starting, the time and text of its last log line.
         stalled: For an application that never recovered, the kind of request that kept failing.
+        expected: For a missed expectation about a suspicion, `EXPECTED_SUSPICION` or `EXPECTED_TRUST`.
     """
 
     nodes: tuple[NodeId, ...] = ()
@@ -35,3 +39,4 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
     hint: str = ""
     progress: tuple[Micros, str] | None = None
     stalled: StalledKind | None = None
+    expected: str = ""

@@ -39,6 +39,7 @@ from cluster.core.types import NodeId, is_node_id, sorted_by_number
 from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, SILENT_SUSPECTED
 from cluster.telemetry.gossip_trace import DetectorUpdate
 from cluster.telemetry.turns import TraceReport, Turn
+from cluster.telemetry.violations import EXPECTED_SUSPICION, EXPECTED_TRUST
 
 SUSPECTED: Final = "suspected"
 CLEARED: Final = "cleared"
@@ -96,7 +97,7 @@ class DetectorExplainer(Explainer):
         ),
     )
     listing_names = ("phi",)
-    invariants = DETECTOR_INVARIANTS
+    invariants = (*DETECTOR_INVARIANTS, EXPECTED_SUSPICION, EXPECTED_TRUST)
 
     def describe_events(self, turn: Turn) -> Sequence[Claim]:
         """List the suspicions that began or ended in a turn."""
@@ -132,7 +133,9 @@ class DetectorExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """Explain a wrong or missing suspicion. Return None unless the violation names exactly two nodes."""
+        """Explain a wrong or missing suspicion. Return None if the violation does not name the nodes."""
+        if violation.detail.expected and violation.detail.nodes:
+            return _explain_missed_expectation(trace, violation, nodes)
         if len(violation.detail.nodes) != 2:
             return None
         observer, subject = violation.detail.nodes
@@ -167,6 +170,18 @@ class DetectorExplainer(Explainer):
         """Return the detector's whole state at `step`. When the trace is trimmed, this replaces the earlier steps."""
         view = detector_at(trace, node, step)
         return [] if view is None else [DetectorUpdate(view.now_us, (), tuple(view.subjects.values()), True)]
+
+
+def _explain_missed_expectation(trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]) -> list[Claim]:
+    """Explain the target of an `expect` command that was furthest from meeting it."""
+
+    def count_observers(subject: NodeId) -> int:
+        return len(summarize_suspicions(trace, subject, nodes, violation.step).observers)
+
+    lacks_suspicion = violation.detail.expected == EXPECTED_SUSPICION
+    choose = min if lacks_suspicion else max
+    subject = choose(violation.detail.nodes, key=count_observers)
+    return list(dict.fromkeys(explain_all_observers(trace, subject, nodes, violation.step, negated=lacks_suspicion)))
 
 
 def _explain_last_cleared(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:

@@ -36,7 +36,9 @@ def _render_suspicion_ended(claim: claims.SuspicionEnded) -> str:
 def _render_phi_reading(claim: claims.PhiReading) -> str:
     silence = format_duration(claim.silence_us)
     limit = format_duration(claim.limit_us)
-    if claim.phi is None:
+    if claim.grace_us:
+        level = "no heartbeat yet"
+    elif claim.phi is None:
         level = f"no heartbeat yet after {silence} (limit {limit})"
     elif claim.detector == "timeout":
         level = f"silent for {silence} (timeout {limit})"
@@ -103,5 +105,7 @@ def format_phi_table(rows: Sequence[tuple[claims.PhiReading, claims.ArrivalStati
         )
         figures = f"{format_phi(reading.phi):>6}{silence:>9}{limit:>9}{mean:>9}{deviation:>11}{window.samples:>9}"
         status = "no heartbeat yet" if reading.phi is None else "up"
+        if reading.holdoff_remaining_us and reading.silence_us >= reading.limit_us:
+            status = "detection suspended"
         lines.append(f"{reading.subject:<5}{figures}  {'suspected' if reading.is_suspected else status}")
     return lines

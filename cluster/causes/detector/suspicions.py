@@ -230,6 +230,8 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
         if registers_heartbeat(arrival, subject):
             break
     origin = _trace_heartbeat(trace, arrival, subject) if registers_heartbeat(arrival, subject) else []
+    if not origin and (restart := find_restart(trace, observer, turn.step)):
+        origin = [build_turn_or_gap_claim(trace, restart)]
     hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == TRACE_STARTED), until_step)
     since = min([arrival.step, *(claim.step for claim in origin if isinstance(claim, HeartbeatProduced))])
     return [
@@ -239,6 +241,14 @@ def _explain_silence(trace: RunTrace, turn: Turn, subject: NodeId, until_step: i
         *hidden,
         *explain_missing_heartbeat(trace, observer, subject, since, until_step),
     ]
+
+
+def find_restart(trace: RunTrace, node: NodeId, step: int) -> Turn | None:
+    """Return the turn that started the node's current process, if the trace shows an earlier process."""
+    turns = trace.turns_back_from(node, step)
+    start = next((turn for turn in turns if turn.input_kind == START), None)
+    has_earlier_turn = next(turns, None) is not None
+    return start if has_earlier_turn else None
 
 
 def registers_heartbeat(turn: Turn, subject: NodeId) -> bool:

@@ -124,5 +124,5 @@ class Monitors:
         return {
             monitor.name: status
             for monitor, status in statuses
-            if status.checked or status.state != OK or not isinstance(monitor, GOSSIP_MONITORS)
+            if status.checked or status.evidence or status.state != OK or not isinstance(monitor, GOSSIP_MONITORS)
         }

@@ -5,17 +5,19 @@ allow.
 
 A silence is measured by counting the observer's gossip rounds. The result is therefore not distorted by clock faults,
 delayed telemetry, or the user freezing the whole cluster. The count restarts when the observer's process was paused or
-its detector settings change, because both move the deadline.
+its detector settings change, because both move the deadline. If repeated pauses keep a long silence from being judged,
+the status stays ok, and its evidence says so.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
+from typing import NamedTuple
 
 from cluster.check.invariants.gossip_sample import GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
-from cluster.check.violation import Violation
+from cluster.check.violation import OK, Violation
 from cluster.core.detect.detector import STARTUP_GRACE_FACTOR
 from cluster.core.detect.phi import silence_limit_us
 from cluster.core.detect.window import MAX_INTERVAL_FACTOR
@@ -52,6 +54,13 @@ def suspicion_bound_us(settings: DetectorSettings) -> Micros:
     )
 
 
+class _InterruptedSilence(NamedTuple):
+    """A silence that began at the sample `first`, and in which the observer has been paused for `paused_us`."""
+
+    first: GossipSample
+    paused_us: Micros
+
+
 class _Observer:
     """What the monitor remembers about one observer, including when each peer's silence began."""
 
@@ -60,6 +69,7 @@ class _Observer:
         self.silent_since: dict[NodeId, GossipSample] = {}  # the first sample with each peer's current heartbeat
         self.has_advanced: set[NodeId] = set()  # the other peers may still be in their startup grace period
         self.grace_us: Micros = 0
+        self.interrupted: dict[NodeId, _InterruptedSilence] = {}
 
 
 class SilentNodesSuspected(Monitor):
@@ -75,11 +85,38 @@ class SilentNodesSuspected(Monitor):
         self._observers: dict[NodeId, _Observer] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {GossipSample: self._on_sample, ClockGap: self._restart_measurement, TuningChanged: self._on_tuning}
+        return {GossipSample: self._on_sample, ClockGap: self._on_pause, TuningChanged: self._on_tuning}
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
         """Restart the count, because the lost events may have reported a pause of the observer's process."""
         self._restart_measurement(lost)
+
+    def _on_pause(self, pause: ClockGap) -> None:
+        observer = self._observers.get(pause.node)
+        if observer is None:
+            return
+        for subject, first in observer.silent_since.items():
+            silence = observer.interrupted.get(subject)
+            if silence is not None and silence.first.views[subject].liveness == first.views[subject].liveness:
+                self._note_if_unjudged(observer.previous, subject, silence)
+            else:
+                silence = _InterruptedSilence(first, paused_us=0)
+            observer.interrupted[subject] = silence._replace(paused_us=silence.paused_us + pause.gap_us)
+        self._restart_measurement(pause)
+
+    def _note_if_unjudged(self, sample: GossipSample, subject: NodeId, silence: _InterruptedSilence) -> None:
+        """Note the first unsuspected silence that exceeds the bound if the observer's pauses are included."""
+        view = sample.views.get(subject)
+        if self._state != OK or self._evidence or view is None or not view.alive:
+            return
+        awake_us = (sample.rounds - silence.first.rounds - _EARLY_ROUNDS_MAX) * sample.settings.interval_us
+        if awake_us <= sample.settings.local_pause_us:
+            return  # the observer has hardly run, so the peer may be healthy
+        if awake_us + silence.paused_us > suspicion_bound_us(sample.settings):
+            self._evidence = (
+                f"the check '{self.name}' could not judge {subject}'s silence at {sample.node}: "
+                f"{sample.node}'s own pauses kept suspending its detection"
+            )
 
     def _restart_measurement(self, event: ClockGap | TelemetryLost) -> None:
         if event.node in self._observers:

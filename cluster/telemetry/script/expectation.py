@@ -26,7 +26,7 @@ from cluster.telemetry.roster import current_observers, find_running_leader, fin
 from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
-from cluster.telemetry.violations import ViolationDetail
+from cluster.telemetry.violations import EXPECTED_SUSPICION, EXPECTED_TRUST, ViolationDetail
 from cluster.text.durations import format_duration
 
 # Writes count as stopped after this long without an acknowledgement, or after the whole window if that is shorter.
@@ -57,7 +57,10 @@ class ExpectationCheck:
         try:
             # A role such as `followers` is resolved to nodes only once. If it matches none, the expectation is missed.
             self.expect = expect.resolved(roster)
-            self.violation_detail = ViolationDetail(self.expect.targets)
+            expected = ""
+            if expect.condition == "suspected":
+                expected = EXPECTED_TRUST if expect.is_negated else EXPECTED_SUSPICION
+            self.violation_detail = ViolationDetail(self.expect.targets, expected=expected)
         except UsageError as error:
             self.expect = expect
             self._result = CommandResult(CommandOutcome.MISSED, str(error))

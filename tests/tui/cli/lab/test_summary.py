@@ -77,7 +77,7 @@ def test_report_of_a_passing_run() -> None:
         "history    linearizable",
         "invariants 0 violations in 12 checks",
         "unchecked  monotonic gossip versions (no gossip round); deleted keys stay deleted (no deleted gossip key); "
-        "silent nodes are suspected (no long silence); no conviction after a local pause (no long pause); "
+        "silent nodes are suspected (no long silence to judge); no conviction after a local pause (no long pause); "
         "live nodes are marked up (no return of a suspected node)",
         "shutdown   clean",
     ]
