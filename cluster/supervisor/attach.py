@@ -169,7 +169,8 @@ def _encode_welcome(name: str, view: ClusterView) -> bytes:
     except ProtocolError:
         # The frame is too large. Omit the heartbeat history, and keep only the newest stderr lines and messages of
         # user-supplied nodes. The client rebuilds these from later events.
-        return CONTROL.encode(Welcome(name, replace(view, heartbeat_reports={}, traffic=without_backlog(view.traffic))))
+        smaller = replace(view, heartbeat_reports={}, heartbeat_archive={}, traffic=without_backlog(view.traffic))
+        return CONTROL.encode(Welcome(name, smaller))
 
 
 class AttachedClient:

@@ -36,7 +36,7 @@ from cluster.telemetry.run_story.builder import with_story
 from cluster.telemetry.series import with_new_sample
 from cluster.telemetry.spreads import fold_spreads
 from cluster.telemetry.supervisor_events import STARTED_BY_RESET
-from cluster.telemetry.suspicions import classify_suspicion
+from cluster.telemetry.suspicions import classify_suspicion, with_alarm, with_shadow_alarm
 from cluster.telemetry.traffic_view import fold_traffic
 from cluster.telemetry.view import (
     CHECKS_MAX,
@@ -263,6 +263,8 @@ def _on_membership_reported(view: ClusterView, event: events.MembershipReported)
 def _on_suspicion_changed(view: ClusterView, event: events.SuspicionChanged) -> ClusterView:
     suspicion = classify_suspicion(view, event)
     view = replace(view, verdicts=(*view.verdicts, suspicion)[-SUSPICIONS_MAX:])
+    if suspicion.cause is not None:
+        view = with_alarm(view, event.detector, suspicion.cause)
     if view.has_user_nodes and event.node in view.nodes:
         suspects = {**(view.nodes[event.node].suspects or {}), event.subject: suspicion.cause}
         view = _replace_node(view, event.node, suspects={peer: cause for peer, cause in suspects.items() if cause})
@@ -463,7 +465,7 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.DigestReported: _keep_state,
     events.LeaderCommit: _keep_state,
     events.FaultPlanApplied: _keep_state,
-    events.ShadowSuspicion: _keep_state,
+    events.ShadowSuspicion: with_shadow_alarm,
     events.ProcessDelayed: _keep_state,
     events.SuspicionChanged: _on_suspicion_changed,
     events.OpinionsReported: _on_opinions_reported,

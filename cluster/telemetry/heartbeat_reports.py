@@ -11,6 +11,7 @@ The data passes through three functions:
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Annotated, Final
@@ -19,7 +20,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.commands.tuning import Tuning
-from cluster.core.detect.phi import phi_tenths, silence_limits_us
+from cluster.core.detect.phi import DETECTORS, phi_tenths, silence_limits_us
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState
@@ -33,6 +34,10 @@ HISTORY_BYTES_MAX: Final = 2_400_000
 # The limit on stored reports per node. It matters when the user slows down the lab's clock: nodes still report at
 # their usual real-time rate, so more reports fall within `HISTORY_US`.
 REPORTS_MAX: Final = 1_200
+# The archive shows how a limit changes. After a fault, a limit needs about 100 s to return.
+ARCHIVE_US: Final[Micros] = 180 * SECOND
+ARCHIVE_BYTES_MAX: Final = 600_000  # a large cluster archives its reports less often
+_ARCHIVED_REPORTS_MAX: Final = 90  # per node: about one for each column of a chart
 ARRIVALS_MAX: Final = 8  # heartbeat arrivals per peer in one report
 NO_HEARTBEAT: Final = -1
 
@@ -105,6 +110,10 @@ class PeerSample(msgspec.Struct, frozen=True):
         std_us = max(self.std_us, tuning.std_floor_us)
         return silence_limits_us(tuning.threshold, self.mean_us, std_us, tuning.acceptable_pause_us, tuning.timeout_us)
 
+    def limit_us(self, detector: str = "") -> Micros:
+        """Return the silence after which a detector, by default the active one, would suspect the peer."""
+        return self.silence_limits_us[DETECTORS.index(detector or self.tuning.detector)]
+
 
 _encoder: Final = msgspec.msgpack.Encoder()
 _report_decoder: Final = msgspec.msgpack.Decoder(tuple[Tuning, dict[int, msgspec.Raw]])
@@ -136,13 +145,35 @@ def with_heartbeat_report(view: ClusterView, state: NodeState) -> ClusterView:
     first = max(0, len(reports) - count_max)
     while reports[first].lab_us < report.lab_us - HISTORY_US:
         first += 1
+    view = _with_archived_report(view, state.node, report)
     return replace(view, heartbeat_reports={**view.heartbeat_reports, state.node: reports[first:]})
 
 
-def peer_samples(view: ClusterView, observer: NodeId, peer: NodeId) -> list[PeerSample]:
+def _with_archived_report(view: ClusterView, node: NodeId, report: HeartbeatReport) -> ClusterView:
+    """Archive the report, unless the node's previous archived report is too recent."""
+    archived = view.heartbeat_archive.get(node, ())
+    affordable = ARCHIVE_BYTES_MAX // (len(view.nodes) * len(report.body))
+    count_max = max(2, min(_ARCHIVED_REPORTS_MAX, affordable))
+    if archived and report.lab_us - archived[-1].lab_us < ARCHIVE_US // (count_max - 1):
+        return view
+    return replace(view, heartbeat_archive={**view.heartbeat_archive, node: (*archived, report)[-count_max:]})
+
+
+def peer_samples(view: ClusterView, observer: NodeId, peer: NodeId, since_us: Micros | None = None) -> list[PeerSample]:
     """Return the observer's recent samples for a peer, oldest first. Damaged reports are skipped."""
     # A recording from an earlier release has no reports.
-    return list(_decode_samples(view.heartbeat_reports.get(observer, ()), peer))
+    reports = view.heartbeat_reports.get(observer, ())
+    if since_us is not None:
+        reports = reports[bisect_left(reports, since_us, key=lambda report: report.lab_us) :]
+    return list(_decode_samples(reports, peer))
+
+
+def archived_samples(view: ClusterView, observer: NodeId, peer: NodeId) -> list[PeerSample]:
+    """Return a sample for every few seconds of the last `ARCHIVE_US`, and then the latest sample."""
+    samples = list(_decode_samples(view.heartbeat_archive.get(observer, ()), peer))
+    if latest := latest_sample(view, observer, peer):
+        samples.append(latest)
+    return samples
 
 
 def latest_sample(view: ClusterView, observer: NodeId, peer: NodeId) -> PeerSample | None:
@@ -157,7 +188,7 @@ def _decode_samples(reports: Iterable[HeartbeatReport], peer: NodeId) -> Iterato
     return filter(None, (_decode_sample(report, number) for report in reports))
 
 
-@lru_cache(maxsize=2 * REPORTS_MAX)  # a chart asks for the same reports in every frame
+@lru_cache(maxsize=10 * REPORTS_MAX)  # the Phi screen asks for the same reports of several peers in every frame
 def _decode_sample(report: HeartbeatReport, peer_number: int) -> PeerSample | None:
     """Decode one peer's part of a report. Return None if the report lacks the peer or is damaged."""
     try:

@@ -9,8 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from msgspec.structs import replace
+
+from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import Micros
-from cluster.telemetry.events import SuspicionChanged
+from cluster.telemetry.events import ShadowSuspicion, SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.outages import partitioned_since, peer_outages, process_outages
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause, SuspicionOutcome
@@ -56,6 +59,30 @@ def classify_suspicion(view: ClusterView, event: SuspicionChanged) -> Classified
         state=event.state,
         previous_probe_us=event.previous_probe_us,
     )
+
+
+def with_alarm(view: ClusterView, detector: str, cause: SuspicionCause) -> ClusterView:
+    """Count a suspicion by one of the built-in detectors."""
+    if detector not in DETECTORS:
+        return view
+    counts = dict(view.alarm_counts.get(detector, {}))
+    counts[cause] = counts.get(cause, 0) + 1
+    return replace(view, alarm_counts={**view.alarm_counts, detector: counts})
+
+
+def with_shadow_alarm(view: ClusterView, event: ShadowSuspicion) -> ClusterView:
+    """Count a shadow detector's suspicion, classified by the same rules as a real one."""
+    suspicion = SuspicionChanged(
+        event.node,
+        event.at_us,
+        event.subject,
+        is_suspected=True,
+        phi_tenths=-1,
+        detector=event.detector,
+        silence_us=event.silence_us,
+    )
+    cause, _ = _find_cause(view, suspicion)
+    return with_alarm(view, event.detector, cause)
 
 
 def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCause, Micros]:

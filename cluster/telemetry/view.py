@@ -378,6 +378,8 @@ class ClusterView(msgspec.Struct, frozen=True):
     write_failures: dict[CommandOutcome, CommandDone] = {}  # why the recording or the history file stopped early
     story: Story = Story()
     reset_us: Micros = 0  # when the latest `reset` started the nodes with empty disks
+    heartbeat_archive: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # a few of `heartbeat_reports`, kept for longer
+    alarm_counts: dict[str, dict[SuspicionCause, int]] = {}  # all suspicions by detector, including shadow detectors
 
     @property
     def has_user_nodes(self) -> bool:

@@ -14,6 +14,8 @@ from cluster.telemetry import events as e
 from cluster.telemetry.control import Welcome
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.heartbeat_reports import (
+    ARCHIVE_BYTES_MAX,
+    ARCHIVE_US,
     ARRIVALS_MAX,
     HISTORY_BYTES_MAX,
     HISTORY_US,
@@ -96,3 +98,13 @@ def test_history_of_the_largest_lab_is_bounded_and_fits_in_one_frame():
 )
 def test_report_without_usable_data_gives_no_sample(body):
     assert peer_samples(view_of(state("n1", 5, heartbeats=body)), "n1", "n2") == []
+
+
+@pytest.mark.parametrize("node_count", [3, NODES_MAX])
+def test_archive_is_bounded_and_spans_minutes(node_count):
+    nodes = tuple(f"n{number}" for number in range(1, node_count + 1))
+    body = encode_report(TUNING, dict.fromkeys(nodes, PEER))
+    reports = [state("n1", second * SECOND, heartbeats=body) for second in range(1, 600)]
+    archived = fold_all(EMPTY, [opened(nodes=nodes), *reports]).heartbeat_archive["n1"]
+    assert ARCHIVE_US <= archived[-1].lab_us - archived[0].lab_us < 2 * ARCHIVE_US
+    assert len(archived) * len(body) * node_count <= ARCHIVE_BYTES_MAX
