@@ -314,7 +314,7 @@ class LabController(Controller):
         """Select the card, the φ cell or the node nearest to the click, and inspect the node after a double click."""
         if node := self._find_card(click) or find_nearest_node(click.text, click.column, self._store.view.nodes):
             self._node_selected_us = self._store.view.latest_event_us
-            if click.pane == "peers":
+            if click.pane == "phipicture":
                 self._move_chart_pair()  # keep the observer, and let the cursor select the peer
             state = replace(self._state, selected_node=node)
             if click.pane == "phi" and (peer := self._find_phi_column(click)) not in ("", node):
@@ -356,9 +356,6 @@ class LabController(Controller):
         )
         if ui.screen == "live" and not is_topology_maximized(ui):
             ui = ui.with_mode_fields(LabState, shows_messages=False)
-        if ui.screen == "detector" and (pair := selected_pair(view, ui)) is not None:
-            # The chart chooses its own peer, and the fault keys must act on the node that it highlights.
-            ui = ui.with_mode_fields(LabState, selected_node=pair.peer)
         return ui.with_mode_fields(
             LabState,
             unusable_actions=find_unusable_actions(view, ui),

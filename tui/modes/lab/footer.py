@@ -39,10 +39,10 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
 # The keys that matter more on the Gossip screen.
 _GOSSIP_PRIORITIES = {"rumour": 1, "detector": 2, "tune": 3}
 _DETECTOR_FOOTER_GROUPS = (
-    {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
-    {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
+    {"pause": 1, "crash": 2, "isolate": 6, "degrade": 2, "restart": 7},
+    {"tune": 1, "undo": 3, "heal-all": 2, "freeze": 4},
     {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
-    {"next-observer": 6, "chart-span": 3, "why-suspected": 1},
+    {"next-observer": 6, "chart-span": 5, "why-suspected": 1},
     {"command": 8, **FOOTER_TAIL_PRIORITIES},
 )
 

@@ -490,7 +490,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="7",
         group="screens",
         label="Phi",
-        description="A chart of φ over time for one observer and peer, showing when each detector suspects the peer.",
+        description="Why one node suspects another, beside a fixed timeout. Press tab to compare all four detectors.",
         keywords="phi chart: compare phi accrual with a fixed timeout; heartbeats",
         order=7,
     ),

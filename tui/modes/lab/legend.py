@@ -110,14 +110,20 @@ LEGENDS: dict[str, Legend] = {
         "Cluster": _CLUSTER_SYMBOLS,
     },
     "detector": {
+        "Failure detection": [
+            Symbol("•", "good", "heartbeat arrival", "*"),
+            Symbol("■■", "bad", "the peer is suspected", "##"),
+            Symbol("✓ ✗", "text", "the suspicion is right, wrong", "+ X"),
+            Symbol("▁▂▃▄▅▆▇█", "good", "how often a gap between heartbeats had this length", ".:-=+*#@"),
+            Symbol("━▶┄┃╎", "detector.akka", "the silence so far, and the detector's limit", "->.|:"),
+        ],
         "Phi chart": [
             Symbol("┏━┓", "detector.akka", "φ of the active detector", "#"),
             Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, when heartbeats stop", ".-'"),
             Symbol("╍", "text", "φ threshold, or the fixed timeout's deadline"),
-            Symbol("•", "text", "heartbeat arrival", "*"),
             Symbol("~", "text", "mean interval between heartbeats"),
             Symbol("┄", "text", "the detector does not suspect the peer"),
-            Symbol("█", "text", "the detector suspects the peer"),
+            Symbol("█", "bad", "the detector suspects the peer"),
             Symbol("▸", "text", "deciding detector"),
             Symbol("limit", "text", "time without a heartbeat before the peer is suspected"),
             Symbol("╱╱", "nodata", "no data: the observer was paused or down", "//"),

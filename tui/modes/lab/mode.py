@@ -31,12 +31,12 @@ class LabMode(Mode["LabController"]):
     animated_panes = frozenset({"metrics", "leaders", "phichart"})
     # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
     matrix_panes = frozenset({"topology", "phi", "lag"})
-    # The sentence is among these so that it describes the same moment as the logs.
-    scrolling_panes = frozenset({"raft_logs", "raftnarrator"})
+    # The sentences are among these so that they describe the same moment as their pictures.
+    scrolling_panes = frozenset({"raft_logs", "raftnarrator", "phipicture", "phinarrator"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",
         "phinarrator": "tui.modes.lab.panes.detector.description",
-        "peers": "tui.modes.lab.panes.detector.peers",
+        "phipicture": "tui.modes.lab.panes.detector.picture",
         "events": "tui.modes.lab.panes.events",
         "story": "tui.modes.lab.panes.story",
         "faultlist": "tui.modes.lab.panes.faults.fault_list",

@@ -61,5 +61,10 @@ class LabState(ModeState, frozen=True):
     episode_reports: EpisodeReports = EpisodeReports()
 
 
+def is_phi_chart_shown(ui: UiState) -> bool:
+    """Return whether the Phi screen shows the second of its two panes. Pane numbers wrap around."""
+    return ui.screen == "detector" and ui.pane % 2 == 0
+
+
 def is_topology_maximized(ui: UiState) -> bool:
     return ui.screen == "live" and ui.pane == 1 and ui.zoom and ui.mode_state(LabState).shows_messages

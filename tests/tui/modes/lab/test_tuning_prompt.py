@@ -7,7 +7,7 @@ import pytest
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from tests.tui.modes.lab.test_controller import Bench
-from tests.tui.sample_heartbeats import MS, at, report, tuned, view_of
+from tests.tui.sample_heartbeats import MS, at, conviction, report, tuned, view_of
 from tests.tui.sample_raft_gossip import cut, healthy, spread
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import selected_pair
@@ -103,3 +103,11 @@ def test_rumour_keeps_the_settings_with_which_it_started() -> None:
     before = expect_delays(view, view.rumours[-1].began_us)
     view = fold_all(view, [tuned(5000, fanout=5)])
     assert expect_delays(view, view.rumours[-1].began_us) == before != expect_delays(view, view.now_us)
+
+
+def test_following_a_suspicion_does_not_move_the_fault_target() -> None:
+    bench = Bench(view_of([]))
+    bench.press("7")
+    bench.store.apply_events((conviction(1000, "n2", "n3"),))
+    assert selected_pair(bench.store.view, bench.store.ui) == ("n2", "n3")
+    assert bench.press("g", "enter").sent == ["pause n1 3s"]

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from typing import ClassVar
+
+from textual.app import ComposeResult
+
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.status import status_rows
 from tui.shell.mode import View
@@ -35,3 +39,28 @@ class LabScreen(ModeScreen):
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, ClusterView)
         return status_rows(view, ui, width)
+
+
+class OnePaneScreen(LabScreen):
+    """A screen that shows only its focused pane. The first pane is a picture without a border."""
+
+    PICTURE_NAME: ClassVar[str]  # for the hint that leads back to the picture
+    SHADES_NARRATION = True
+    _shown = ("", False)  # the pane, and whether it is zoomed
+
+    def body(self) -> ComposeResult:
+        for pane in self.PANES:
+            yield self.framed(pane.name)
+
+    def place_panes(self, view: View, ui: UiState) -> None:
+        focused = self.focused_pane(ui)
+        if (focused, ui.zoom) == self._shown:
+            return
+        self._shown = (focused, ui.zoom)
+        for pane in self.PANES:
+            self._find_widget(pane.name).display = pane.name == focused
+        self._find_widget(self.PANES[0].name).set_framed(ui.zoom)  # the picture has its own headings
+        self.lay_out_now()
+
+    def border_hint(self, pane: str, ui: UiState) -> Row:
+        return super().border_hint(pane, ui) if ui.zoom else (("tab ", "key"), (self.PICTURE_NAME, "dim"))

@@ -44,7 +44,7 @@ PANES = (
     "journal",
     "inspector",
     "phichart",
-    "peers",
+    "phipicture",
 )
 SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1, 1), (80, 0))
 UIS = {

@@ -16,16 +16,16 @@ from typing import NamedTuple
 
 from cluster.commands.tuning import Tuning
 from cluster.core.detect.phi import DETECTORS
-from cluster.core.types import MS, SECOND, Micros
+from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample
 from cluster.telemetry.outages import Outage
 from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data, is_notable_silence
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
-from tui.modes.lab.panes.detector.silences import PairHistory, build_history
+from tui.modes.lab.panes.detector.silences import PairHistory, build_history, is_notable_silence
 from tui.modes.lab.panes.detector.window import select_window
 from tui.modes.lab.panes.suspicion import format_phi
 from tui.modes.lab.state import LabState
@@ -73,16 +73,16 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the chart of the selected observer and peer, or a notice that explains why it cannot be drawn."""
     pair = selected_pair(view, ui)
     if pair is None:
-        return _render_notice("The chart needs at least two nodes: an observer and a peer.", ui, width, height)
+        return render_notice("The chart needs at least two nodes: an observer and a peer.", ui, width, height)
     if width < LABEL_WIDTH + TIME_COLUMNS_MIN + VALUE_WIDTH or height < FIXED_ROWS + PLOT_ROWS_MIN - 1:
-        return _render_notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
+        return render_notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
     now_us = lab_us(view, view.now_us)
     window = select_window(view, ui)
     axis = build_time_axis(window.end_us, window.span_us, width)
     history = build_history(window.view, pair, axis.start_us)
     sample = latest_sample(view, *pair)
     if sample is None or not history.samples:
-        return _render_notice(explain_missing_data(view, pair), ui, width, height)
+        return render_notice(explain_missing_data(view, pair), ui, width, height)
     footer = [_render_legend(ui, pair, width)] if height >= LEGEND_HEIGHT_MIN else []
     footer += [_render_settings(ui, sample.tuning, width)] if height >= SETTINGS_HEIGHT_MIN else []
     layout = _lay_out(height, len(footer))
@@ -104,13 +104,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def build_time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
     """Return a time axis that covers about `span_us` and ends at `now_us`."""
-    columns = width - LABEL_WIDTH - VALUE_WIDTH
-    column_us = -(-span_us // (columns * MS)) * MS
-    # Columns start at multiples of their duration, so the chart scrolls by whole columns and old data keeps its shape.
-    return TimeAxis((now_us // column_us + 1 - columns) * column_us, column_us, columns, LABEL_WIDTH)
+    return TimeAxis.ending_at(now_us, span_us, width - LABEL_WIDTH - VALUE_WIDTH, LABEL_WIDTH)
 
 
-def _render_notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
+def render_notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(wrap_to_rows(text, width - 1, "dim", prefix=" "), width, height, ascii=ui.ascii)
 
 
@@ -185,14 +182,14 @@ def _draw_lane(
         if conviction is None or not (columns := axis.columns_between(conviction.at_us, silence.end_us)):
             continue
         for row in range(y, y + layout.bar_height):
-            _draw_bar(canvas, axis, row, ui, columns, style)
+            _draw_bar(canvas, axis, row, ui, columns, "bad")
         after = duration(conviction.silence_us)
         verb = "suspects" if detector == silence.segments[-1].sample.tuning.detector else "would suspect"
         texts = (f"{verb} after {after}", f"after {after}", after)
         if layout.has_captions:
             _draw_caption(canvas, axis, axis.left_x + columns.start, y - 1, f"{style}+bold", texts)
         else:
-            _label_bar(canvas, axis, y, columns, style, texts, may_overflow=False)
+            _label_bar(canvas, axis, y, columns, "bad", texts, may_overflow=False)
 
 
 def _draw_bar(canvas: Canvas, axis: TimeAxis, y: int, ui: UiState, columns: range, style: str) -> None:
@@ -296,7 +293,7 @@ def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerS
 def _render_legend(ui: UiState, pair: NodePair, width: int) -> Row:
     """Return the legend entries that fit, the most important first."""
     entries: list[Row] = [
-        (("#" if ui.ascii else "█", "text"), (" suspects", "dim")),
+        (("#" if ui.ascii else "█", "bad"), (" suspects", "dim")),
         (("┄", "text"), (" tolerates", "dim")),
         (("▸", "text"), (" decides", "dim")),
         (("limit:", "text"), (" silence allowed", "dim")),

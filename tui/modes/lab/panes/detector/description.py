@@ -1,4 +1,4 @@
-"""Describes the failure detector chart in sentences, for the text below the chart and for screen readers.
+"""Describes the Phi screen in sentences, for the text below it and for screen readers.
 
 For example: "n2 is partitioned and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
 """
@@ -10,13 +10,22 @@ from cluster.core.types import Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
 from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes import narrator
-from tui.modes.lab.panes.detector.advice import advise
+from tui.modes.lab.panes.detector.advice import Advice, advise
+from tui.modes.lab.panes.detector.explanation import explain_obstacle, explain_reading, name_disturbances
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair, selected_pair
-from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, find_overlapping_outage
+from tui.modes.lab.panes.detector.reading import Reading, take_reading
+from tui.modes.lab.panes.detector.silences import (
+    PairHistory,
+    Silence,
+    build_history,
+    find_overlapping_outage,
+    is_notable_silence,
+)
 from tui.modes.lab.panes.detector.window import select_window
-from tui.modes.lab.panes.hints import ADVICE_STEPS, build_hints
+from tui.modes.lab.panes.hints import ADVICE_STEPS, HEAL, build_hints
+from tui.modes.lab.state import is_phi_chart_shown
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration
 
@@ -25,13 +34,42 @@ DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Describe the selected peer's latest notable silence (see `is_notable_silence`), or how to tolerate it.
-
-    Describe the whole cluster instead if the chart has no such silence, or if there is something more important.
-    """
+    """Describe the silence on the screen, or how to tolerate it, unless the cluster has more important news."""
     pair = selected_pair(view, ui)
     if pair is None or narrator.overrides_screen_narration(view):
         return narrator.rows(view, ui, width, height)
+    reading = take_reading(view, pair)
+    if reading is None or (view.frozen and reading.is_ordinary):
+        return narrator.rows(view, ui, width, height)
+    has_obstacle = bool(explain_obstacle(view, reading))
+    if is_phi_chart_shown(ui) and not has_obstacle:
+        return _narrate_chart(view, ui, pair, width, height)
+    advice = advise(view)
+    if advice is not None and not has_obstacle and _is_about_pause(view, reading, advice):
+        return _render_advice(advice, view, ui, width, height)
+    hints = build_hints((HEAL,), view, ui)
+    return narrator.render_sentence(explain_reading(view, reading), hints, view, ui, width, height)
+
+
+def _is_about_pause(view: ClusterView, reading: Reading, advice: Advice) -> bool:
+    """Return whether the advised pause is still the latest thing that happened to the peer."""
+    if advice.node != reading.pair.peer:
+        return False
+    if not reading.is_ordinary:
+        return reading.cause is SuspicionCause.PAUSED
+    has_later_fault = any(
+        past.ended_us > advice.pause.ended_us for past in view.past_faults if past.fault.kind != "pause"
+    )
+    return not view.faults and not has_later_fault
+
+
+def _render_advice(advice: Advice, view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    hints = build_hints(ADVICE_STEPS, view, ui)
+    return narrator.render_sentence((advice.describe(), "accent"), hints, view, ui, width, height)
+
+
+def _narrate_chart(view: ClusterView, ui: UiState, pair: NodePair, width: int, height: int) -> list[Row]:
+    """Describe the chart's latest notable silence, or the whole cluster if it has none."""
     window = select_window(view, ui)
     since_us = window.end_us - FOLLOW_AFTER_END_US
     history = build_history(window.view, pair, since_us)
@@ -40,18 +78,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return narrator.rows(view, ui, width, height)
     advice = advise(view)
     if advice is not None and advice.node == pair.peer and silence.start_us < lab_us(view, advice.pause.ended_us):
-        hints = build_hints(ADVICE_STEPS, view, ui)
-        return narrator.render_sentence((advice.describe(), "accent"), hints, view, ui, width, height)
-    return narrator.render_sentence((describe_silence(history, pair, silence), "warn"), (), view, ui, width, height)
-
-
-def is_notable_silence(history: PairHistory, silence: Silence) -> bool:
-    """Return whether any detector suspected the peer, or an outage of the peer made the silence unusually long."""
-    if silence.convictions:
-        return True
-    # Relayed heartbeats still arrive just after an outage begins, so ignore silences of the usual length.
-    is_unusual = silence.length_us > 2 * silence.segments[-1].sample.mean_us
-    return is_unusual and find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us) is not None
+        return _render_advice(advice, view, ui, width, height)
+    return narrator.render_sentence(
+        (describe_silence(view, history, pair, silence), "warn"), (), view, ui, width, height
+    )
 
 
 def latest_notable_silence(history: PairHistory, since_us: Micros = 0) -> Silence | None:
@@ -60,12 +90,14 @@ def latest_notable_silence(history: PairHistory, since_us: Micros = 0) -> Silenc
     return next((silence for silence in recent if is_notable_silence(history, silence)), None)
 
 
-def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
+def describe_silence(view: ClusterView, history: PairHistory, pair: NodePair, silence: Silence) -> str:
     """Describe a silence, its cause, and how long each detector took to suspect the peer (active detector first)."""
     is_ongoing = silence is history.silences[-1]
     outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
     state = display_cause(CAUSE_BY_OUTAGE[outage.kind]) if outage is not None else "running"
     length = duration(silence.length_us)
+    if outage is None:
+        length += name_disturbances(view, pair, silence.start_us, silence.end_us)
     if is_ongoing:
         cause = f"{pair.peer} is {state} and has been silent for {length}."
     else:
@@ -106,14 +138,21 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
             f"The last heartbeat arrived {duration(sample.silence_us)} ago. The mean interval is "
             f"{duration(sample.mean_us)}, with a standard deviation of {duration(sample.std_us)}."
         )
+    reading = take_reading(view, pair)
+    if process == "up" and reading is not None and (obstacle := explain_obstacle(view, reading)):
+        lines.append(obstacle)
     limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
     lines.append(
         f"Time without a heartbeat until suspicion: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
     )
     if (silence := latest_notable_silence(history)) is not None:
-        lines.append(describe_silence(history, pair, silence))
+        lines.append(describe_silence(view, history, pair, silence))
     if (advice := advise(view)) is not None and advice.node == peer:
         lines.append(advice.describe())
+    false_alarms = {name: view.alarm_counts.get(name, {}).get(SuspicionCause.FALSE, 0) for name in DETECTOR_ORDER}
+    if any(false_alarms.values()):
+        counts = ", ".join(f"{name} {count}" for name, count in false_alarms.items())
+        lines.append(f"False alarms on all nodes: {counts}.")
     return [*lines, f"Settings: {tuning.describe()}."]
 
 

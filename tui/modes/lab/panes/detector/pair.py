@@ -59,6 +59,9 @@ def most_notable_pair(view: ClusterView) -> NodePair | None:
 def latest_episode(view: ClusterView) -> Episode | None:
     """Return the newest outage that still lasts, or else the last outage or a later false suspicion."""
     outages = (*_latest_process_outages(view), *_latest_partition_outage(view))
+    if not any(node.process == "up" for node in view.nodes.values()):
+        # No node observes these pauses. Stay with a crash, which the paused nodes have yet to judge.
+        outages = tuple(each for each in outages if view.nodes[each.pair.peer].process == "down") or outages
     outage = max(outages, key=lambda each: (not each.ended_us, each.ended_us or each.began_us), default=None)
     since_us = 0 if outage is None else outage.ended_us + FOLLOW_AFTER_END_US
     false_suspicions = [

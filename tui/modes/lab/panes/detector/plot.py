@@ -16,10 +16,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from cluster.core.types import Micros
-from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, is_notable_silence
-from tui.modes.lab.panes.detector.silences import PairHistory, SilenceSegment
-from tui.widgets.drawing.canvas import Canvas
+from cluster.core.types import MS, Micros
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER
+from tui.modes.lab.panes.detector.silences import PairHistory, SilenceSegment, is_notable_silence
+from tui.widgets.drawing.canvas import Canvas, Point
+from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 
 # The height of the threshold line, as a share of the plot's height.
 THRESHOLD_HEIGHT_FRACTION = 0.7
@@ -41,6 +42,13 @@ class TimeAxis(NamedTuple):
     column_us: Micros
     column_count: int
     left_x: int
+
+    @classmethod
+    def ending_at(cls, end_us: Micros, span_us: Micros, column_count: int, left_x: int) -> TimeAxis:
+        """Return an axis that covers about `span_us`, and whose last column contains `end_us`."""
+        column_us = -(-span_us // (column_count * MS)) * MS
+        # Columns start at multiples of their duration, so a chart scrolls by whole columns and keeps its shape.
+        return cls((end_us // column_us + 1 - column_count) * column_us, column_us, column_count, left_x)
 
     def column_at(self, at_us: Micros) -> int:
         """Return the column that contains a time. It is out of range for a time outside the axis."""
@@ -83,6 +91,34 @@ def _format_axis_label(phi: float) -> str:
     return f"{phi:.0f}" if phi >= 10 else f"{phi:.2g}"
 
 
+def draw_curve(canvas: Canvas, origin: Point, heights: Sequence[int | None], glyphs: str, style: str) -> None:
+    """Draw a stepped line with one height for each column, upwards and to the right of `origin`."""
+    left_x, bottom = origin
+    horizontal, vertical, rise_start, rise_end, fall_start, fall_end = tuple(glyphs)
+    previous: int | None = None
+    for index, height in enumerate(heights):
+        x = left_x + index
+        if height is not None and previous in (None, height):
+            canvas.put(x, bottom - height, horizontal, style)
+        elif height is not None and previous is not None:
+            for between in range(min(height, previous) + 1, max(height, previous)):
+                canvas.put(x, bottom - between, vertical, style)
+            canvas.put(x, bottom - previous, rise_start if height > previous else fall_start, style)
+            canvas.put(x, bottom - height, rise_end if height > previous else fall_end, style)
+        previous = height
+
+
+def draw_column(canvas: Canvas, x: int, rows: range, fraction: float, style: str, *, ascii: bool) -> None:
+    """Fill `fraction` of a column from the bottom. Any fraction above 0 is visible."""
+    glyphs = BARS_ASCII if ascii else BARS
+    eighths = max(1, round(fraction * len(rows) * 8)) if fraction else 0
+    for y in reversed(rows):
+        if eighths <= 0:
+            return
+        canvas.put_cell((x, y), glyphs[min(8, eighths)], style)
+        eighths -= 8
+
+
 class Plot:
     """Draws the curves, the threshold line and the φ axis on `row_count` rows of a canvas, starting at row `top`.
 
@@ -119,7 +155,8 @@ class Plot:
         heights = {detector: self._curve_heights(detector, is_continuous=False) for detector in reversed(others)}
         heights[deciding_detector] = self._curve_heights(deciding_detector, is_continuous=True)
         for detector, curve in heights.items():
-            self._draw_curve(curve, heavy if detector == deciding_detector else light, f"detector.{detector}")
+            glyphs = heavy if detector == deciding_detector else light
+            draw_curve(self._canvas, (self._axis.left_x, self._bottom), curve, glyphs, f"detector.{detector}")
         for detector in (deciding_detector, *others):
             self._label_curve(detector, heights[detector])
 
@@ -170,20 +207,6 @@ class Plot:
             self._canvas.put(self._axis.left_x + index, self._bottom - self._threshold_height(threshold), "╍", "text")
         right = self._axis.left_x + self._axis.column_count
         self._canvas.put(right + 1, self._bottom - self._threshold_height(self._threshold), "threshold", "title")
-
-    def _draw_curve(self, heights: Sequence[int | None], glyphs: str, style: str) -> None:
-        horizontal, vertical, rise_start, rise_end, fall_start, fall_end = tuple(glyphs)
-        previous: int | None = None
-        for index, height in enumerate(heights):
-            x = self._axis.left_x + index
-            if height is not None and previous in (None, height):
-                self._canvas.put(x, self._bottom - height, horizontal, style)
-            elif height is not None and previous is not None:
-                for between in range(min(height, previous) + 1, max(height, previous)):
-                    self._canvas.put(x, self._bottom - between, vertical, style)
-                self._canvas.put(x, self._bottom - previous, rise_start if height > previous else fall_start, style)
-                self._canvas.put(x, self._bottom - height, rise_end if height > previous else fall_end, style)
-            previous = height
 
     def _label_curve(self, detector: str, heights: Sequence[int | None]) -> None:
         """Write the detector's name beside the most recent peak of its curve that has free space next to it."""

@@ -14,6 +14,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 from cluster.core.detect.phi import DETECTORS
@@ -103,6 +104,30 @@ def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = N
     ]
     silences = _clear_spurious_convictions(view, pair, silences)
     return PairHistory(samples, silences, _to_lab_time(view, peer_outages(view, *pair)), observer_outages)
+
+
+def is_notable_silence(history: PairHistory, silence: Silence) -> bool:
+    """Return whether any detector suspected the peer, or an outage of the peer made the silence unusually long."""
+    if silence.convictions:
+        return True
+    # Relayed heartbeats still arrive just after an outage begins, so ignore silences of the usual length.
+    is_unusual = silence.length_us > 2 * silence.segments[-1].sample.mean_us
+    return is_unusual and find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us) is not None
+
+
+def list_gaps_us(view: ClusterView, pair: NodePair) -> list[Micros]:
+    """Return the recent intervals between heartbeats, except those in which the observer may have missed one."""
+    samples = peer_samples(view, *pair)
+    outages = _to_lab_time(view, process_outages(view, pair.observer))
+    gaps_us = []
+    for previous, sample in pairwise(samples):
+        if sample.epoch != samples[-1].epoch:
+            continue  # a restart erases what the observer has learned
+        arrivals_us = sample.arrivals_us
+        if arrivals_us and _is_continuous(previous, sample, outages):
+            for earlier_us, later_us in pairwise((previous.lab_us - previous.silence_us, *arrivals_us)):
+                gaps_us.append(max(0, later_us - earlier_us))
+    return gaps_us
 
 
 def find_overlapping_outage(outages: Sequence[Outage], start_us: Micros, end_us: Micros) -> Outage | None:

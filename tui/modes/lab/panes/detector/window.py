@@ -35,21 +35,30 @@ def select_window(view: ClusterView, ui: UiState) -> Window:
     now_us = lab_us(view, view.now_us)
     span_us = CHART_SPANS_S[state.chart_span_index] * SECOND
     episode = latest_episode(view)
+    if state.observer_node or episode is None:
+        return Window(view, now_us, span_us)
+    if not episode.ended_us and not state.chart_span_index:
+        span_us = _widen(span_us, now_us - lab_us(view, episode.began_us))
     # While links are degraded, the effect of a new setting shows only in new data.
-    if state.observer_node or episode is None or not episode.ended_us or view.plan.links:
+    if not episode.ended_us or view.plan.links:
         return Window(view, now_us, span_us)
     end_us = lab_us(view, episode.ended_us) + TAIL_US
     reports = _reports_of(view, episode, state.episode_reports).reports
     if not reports or reports[0].lab_us > end_us - TAIL_US:
         return Window(view, now_us, span_us)  # the episode was over long before this dashboard attached
     if not state.chart_span_index:
-        needed_us = end_us - lab_us(view, episode.began_us) + _LEAD_US
-        spans_us = sorted(span_s * SECOND for span_s in CHART_SPANS_S)
-        span_us = next((wider_us for wider_us in spans_us if wider_us >= max(span_us, needed_us)), spans_us[-1])
+        span_us = _widen(span_us, end_us - lab_us(view, episode.began_us))
     if now_us <= end_us:
         return Window(view, now_us, span_us)
     reports = tuple(report for report in reports if report.lab_us <= end_us)
     return Window(replace(view, heartbeat_reports={episode.pair.observer: reports}), end_us, span_us, is_held=True)
+
+
+def _widen(span_us: Micros, episode_us: Micros) -> Micros:
+    """Return the shortest span that also shows the start of an episode of this length, or else the longest span."""
+    needed_us = max(span_us, episode_us + _LEAD_US)
+    spans_us = sorted(span_s * SECOND for span_s in CHART_SPANS_S)
+    return next((wider_us for wider_us in spans_us if wider_us >= needed_us), spans_us[-1])
 
 
 def keep_episode_reports(view: ClusterView, kept: EpisodeReports) -> EpisodeReports:

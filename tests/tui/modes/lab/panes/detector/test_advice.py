@@ -6,45 +6,18 @@ from statistics import mean
 
 import pytest
 
-from cluster.commands import parse
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import MS, SECOND
-from cluster.sim.commands import execute_command
-from cluster.sim.setup import Setup
-from cluster.sim.world import World
 from cluster.telemetry import events as e
-from cluster.telemetry.fold import fold
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.view import EMPTY
-from tests.cluster.sim.worlds import run_until
 from tests.marks import slow_except
 from tests.tui.modes.lab.test_controller import Bench
 from tests.tui.row_text import line_with, lines
 from tests.tui.sample_heartbeats import at, conviction, process, report, tuned, view_of
 from tests.tui.sample_raft_gossip import state
+from tests.tui.simulated_lab import SimulatedLab
 from tui.modes.lab.panes import narrator, plain_text
 from tui.modes.lab.panes.detector import chart, description
 from tui.modes.lab.panes.detector.advice import advise
-
-
-class SimulatedLab:
-    def __init__(self, seed, nodes=5, **tuning):
-        self.view = EMPTY
-        setup = Setup(seed=seed, nodes=nodes, schedule=(), uniform_environment=True, tuning=tuple(tuning.items()))
-        self.world = World(setup, self._listen)
-        self.world.begin()
-        self.run("workload off", 5)
-
-    def _listen(self, event):
-        if not isinstance(event, HistoryLine):
-            self.view = fold(self.view, event)
-
-    def run(self, command, seconds):
-        """Run a command, let time pass, and return the new suspicions."""
-        began_us = self.world.now
-        execute_command(self.world, parse(command))
-        assert run_until(self.world, lambda: self.world.now >= began_us + seconds * SECOND, 10**7)
-        return [verdict for verdict in self.view.verdicts if verdict.is_suspected and verdict.at_us >= began_us]
 
 
 def check_advice(lab, pause_s):

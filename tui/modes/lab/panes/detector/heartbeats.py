@@ -1,0 +1,134 @@
+"""The HEARTBEATS part of the Phi screen: for each peer, its recent heartbeats and the observer's opinion of it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.core.types import SECOND, NodeId, sorted_by_number
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample, peer_samples
+from cluster.telemetry.outages import process_outages
+from cluster.telemetry.view import ClusterView, SuspicionCause
+from tui.modes.lab.panes.detector.pair import NodePair
+from tui.modes.lab.panes.detector.plot import TimeAxis
+from tui.modes.lab.panes.detector.reading import find_outage_cause, find_present_cause, is_late, is_suspended
+from tui.modes.lab.panes.suspicion import convicted_peers, format_phi
+from tui.modes.lab.state import CHART_SPANS_S, LabState
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.rule import render_rule
+from tui.widgets.drawing.spans import duration, join_names, merge_spans, window_around
+
+_NAME_WIDTH = 5
+_STATUS_WIDTH = 47  # the silence, φ and the longest opinion
+_STRIP_WIDTH_MIN = 8
+_TRUTHS = {
+    SuspicionCause.CRASHED: (" ✓ crashed", "text"),
+    SuspicionCause.PARTITIONED: (" ✓ unreachable", "text"),
+    SuspicionCause.PAUSED: (" ✗ only paused", "warn"),
+    SuspicionCause.FALSE: (" ✗ false alarm", "warn"),
+}
+
+
+def render_heartbeats(view: ClusterView, ui: UiState, pair: NodePair, width: int, height: int) -> list[Row]:
+    """Return the rule and the peers that fit around the selected one."""
+    state = ui.mode_state(LabState)
+    span_s = CHART_SPANS_S[state.chart_span_index]
+    columns = max(_STRIP_WIDTH_MIN, width - _NAME_WIDTH - _STATUS_WIDTH)
+    # The newest column ends at a running observer's last report, so that it does not flicker.
+    end_us = lab_us(view, view.now_us)
+    if view.nodes[pair.observer].process == "up":
+        end_us = view.heartbeat_reports[pair.observer][-1].lab_us
+    axis = TimeAxis.ending_at(end_us, span_s * SECOND, columns, _NAME_WIDTH)
+    background = _render_observer_outages(view, pair.observer, axis)
+    peers = sorted_by_number(view.nodes.keys() - {pair.observer})
+    room = height - 1
+    if len(peers) > room:
+        room = max(1, room - 1)
+    shown = [peers[index] for index in window_around(len(peers), peers.index(pair.peer), room)]
+    lines = [_render_title(state, pair.observer, span_s, width)]
+    for peer in shown:
+        marker = "▸" if peer == state.selected_node else " "
+        name = (f"{marker}{peer:<3}", "cursor" if peer == pair.peer else "text")
+        strip = _render_strip(peer_samples(view, pair.observer, peer, axis.start_us), axis, background)
+        lines.append((name, (" ", ""), *strip, *_render_status(view, NodePair(pair.observer, peer))))
+    if len(shown) < len(peers):
+        lines.append(_summarize_hidden(view, pair.observer, set(peers) - set(shown)))
+    return lines[:height]
+
+
+def _render_title(state: LabState, observer: NodeId, span_s: int, width: int) -> Row:
+    title = ((f"HEARTBEATS AT {observer}", "heading"), (f"  last {span_s} s", "dim"))
+    keys: Row = (("↑↓", "key"), (" peer  ", "dim"), ("< >", "key"), (" observer", "dim"))
+    if state.observer_node:
+        return render_rule(title, width, (*keys, ("  a", "key"), (" auto", "dim")), keys)
+    return render_rule(title, width, keys)
+
+
+def _render_observer_outages(view: ClusterView, observer: NodeId, axis: TimeAxis) -> list[Span]:
+    cells = [(" ", "")] * axis.column_count
+    for outage in process_outages(view, observer):
+        for column in axis.columns_between(lab_us(view, outage.began_us), lab_us(view, outage.ended_us or view.now_us)):
+            cells[column] = ("╱", "nodata")
+    return cells
+
+
+def _render_strip(samples: Sequence[PeerSample], axis: TimeAxis, background: Sequence[Span]) -> list[Span]:
+    cells = list(background)
+    suspected: list[int] = []
+    previous_us = axis.start_us
+    for sample in samples:
+        for arrival_us in sample.arrivals_us:
+            if 0 <= (column := axis.column_at(arrival_us)) < axis.column_count:
+                cells[column] = ("•", "good")
+        if not sample.alive:
+            overdue_us = max(0, sample.silence_us - sample.limit_us())
+            suspected += axis.columns_between(max(previous_us, sample.lab_us - overdue_us), sample.lab_us)
+        previous_us = sample.lab_us
+    for column in suspected:
+        cells[column] = ("■", "bad")
+    return merge_spans(cells)
+
+
+def _render_status(view: ClusterView, pair: NodePair) -> Row:
+    sample = latest_sample(view, *pair)
+    process = view.nodes[pair.observer].process
+    if process != "up":
+        return ((f" not judged: {pair.observer} is {process}", "dim"),)
+    if sample is None:
+        return ((" not monitored yet", "dim"),)
+    silence = ""
+    level = ""
+    if sample.silence_us == NO_HEARTBEAT:
+        silence = "none yet"
+    elif is_late(sample) or not sample.alive:
+        silence = f"silent {duration(sample.silence_us)}"
+    if sample.tuning.detector != "timeout":
+        level = f"φ {format_phi(sample.phi_tenths)}"
+    return ((f" {silence:<15}{level:<7}", "text" if silence else "dim"), *_render_opinion(view, pair, sample))
+
+
+def _render_opinion(view: ClusterView, pair: NodePair, sample: PeerSample) -> Row:
+    outage = find_outage_cause(view, pair)
+    if not sample.alive:
+        cause = find_present_cause(view, pair, sample)
+        if outage is None and cause is not SuspicionCause.FALSE:
+            return (("SUSPECTED", "bad"), (" but is back", "text"))
+        return (("SUSPECTED", "bad"), _TRUTHS[cause])
+    if is_suspended(view, pair, sample):
+        return (("detection suspended", "warn"),)
+    if sample.silence_us == NO_HEARTBEAT:
+        return (("startup grace period", "warn"),)
+    if outage is not None:
+        return ((f"trusted, but {outage}", "warn"),)
+    return (("trusted", "dim"),)
+
+
+def _summarize_hidden(view: ClusterView, observer: NodeId, hidden: set[NodeId]) -> Row:
+    node = view.nodes[observer]
+    more = (f" and {len(hidden)} more", "dim")
+    if node.state is None or node.process != "up":
+        return (more,)
+    suspected = sorted_by_number(hidden.intersection(convicted_peers(node.state)))
+    if not suspected:
+        return (more, (", all trusted", "dim"))
+    return (more, (", of which ", "dim"), (f"{len(suspected)} SUSPECTED", "bad"), (f": {join_names(suspected)}", "dim"))

@@ -1,0 +1,205 @@
+"""The WHY part of the Phi screen: one silence, measured against the limits of φ and of the fixed timeout.
+
+The axis is the time since the last heartbeat, so the start of a silence never scrolls away. From top to bottom, it
+carries φ's curve (if there is room), a histogram of the gaps between heartbeats, and a lane for each detector.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import ceil, exp
+
+from cluster.core.types import MS, SECOND, Micros
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes.detector.plot import HEAVY_LINE, HEAVY_LINE_ASCII, TimeAxis, draw_column, draw_curve
+from tui.modes.lab.panes.detector.reading import Reading, choose_phi_detector, find_countdown_us, is_late, is_suspended
+from tui.modes.lab.panes.detector.silences import list_gaps_us
+from tui.state import Row, UiState
+from tui.widgets.drawing.canvas import Canvas
+from tui.widgets.drawing.rule import render_rule
+from tui.widgets.drawing.spans import duration
+
+FIXED_ROWS = 5  # the rule, the axis, two lanes and the formula
+_LABEL_WIDTH = 13
+_RESULT_WIDTH = 22
+_CURVE_ROOM_MIN = 6  # three rows each for the curve and the histogram
+_GAPS_MIN = 10  # fewer gaps have no recognizable shape
+_HEADROOM = 1.2  # the axis goes beyond the longer limit, to leave room for that detector's suspicion
+_SPAN_STEP_US: Micros = 400 * MS  # the scale changes in steps, so that a growing limit visibly moves
+
+
+def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, height: int) -> list[Row]:
+    sample = reading.sample
+    detectors = (choose_phi_detector(sample.tuning), "timeout")
+    span_us = ceil(max(map(sample.limit_us, detectors)) * _HEADROOM / _SPAN_STEP_US) * _SPAN_STEP_US
+    columns = width - _LABEL_WIDTH - _RESULT_WIDTH
+    axis = TimeAxis(0, span_us // columns, columns, _LABEL_WIDTH)
+    canvas = Canvas(width, height - 2)
+    axis_row = height - FIXED_ROWS
+    curve_rows = axis_row // 2 if axis_row >= _CURVE_ROOM_MIN else 0
+    for detector in detectors:
+        for y in range(axis_row):
+            canvas.put(_x_at(axis, sample.limit_us(detector)), y, "╎", style_of(detector))
+    if curve_rows:
+        _draw_phi(canvas, axis, ui, sample, curve_rows)
+    if axis_row:
+        gaps_us = list_gaps_us(view, reading.pair)
+        _draw_gaps(canvas, axis, ui, sample, gaps_us, range(curve_rows, axis_row))
+        _label_limits(canvas, axis, sample)
+    _draw_axis(canvas, axis, axis_row, reading)
+    for y, detector in enumerate(detectors, axis_row + 1):
+        _draw_lane(canvas, axis, y, reading, detector)
+        canvas.put(width - _RESULT_WIDTH + 1, y, *_describe_result(view, reading, detector))
+    return [_render_title(view, reading, width), *canvas.to_rows(), _render_formula(sample)]
+
+
+def style_of(detector: str) -> str:
+    """Return the style of a detector. The chart's color for the timeout is too close to that of a suspicion."""
+    return "text" if detector == "timeout" else "detector.akka"
+
+
+def _x_at(axis: TimeAxis, silence_us: Micros) -> int:
+    return axis.left_x + min(axis.column_at(silence_us), axis.column_count - 1)
+
+
+def _render_title(view: ClusterView, reading: Reading, width: int) -> Row:
+    observer, peer = reading.pair
+    verb = "SUSPECTS" if reading.is_suspected else "TRUSTS"
+    when = ""
+    if reading.ended_us or view.nodes[observer].process != "up":
+        verb = "SUSPECTED" if reading.is_suspected else "TRUSTED"
+        age_us = lab_us(view, view.now_us) - (reading.ended_us or reading.sample.lab_us)
+        when = f"  {age_us // SECOND} s ago" if age_us >= SECOND else "  just now"
+    title = ((f"WHY {observer} {verb} {peer}", "heading"), (when, "warn"))
+    caption = ("time since last heartbeat →", "dim")
+    key: Row = (("tab", "key"), (" all four", "dim"))
+    return render_rule(title, width, (caption, ("  ", ""), *key), key)
+
+
+def _draw_phi(canvas: Canvas, axis: TimeAxis, ui: UiState, sample: PeerSample, row_count: int) -> None:
+    """Draw φ as a function of the silence, up to the threshold in the top row."""
+    detector = choose_phi_detector(sample.tuning)
+    top = row_count - 1
+    heights = []
+    for column in range(axis.column_at(sample.limit_us(detector))):
+        phi = sample.phi_tenths_after((column + 1) * axis.column_us, detector) / 10
+        heights.append(min(top - 1, round(top * phi / sample.tuning.threshold)))
+    glyphs = HEAVY_LINE_ASCII if ui.ascii else HEAVY_LINE
+    draw_curve(canvas, (axis.left_x, top), [*heights, top], glyphs, style_of(detector))
+    canvas.put(1, top, "suspicion φ", "dim")
+
+
+def _draw_gaps(
+    canvas: Canvas, axis: TimeAxis, ui: UiState, sample: PeerSample, gaps_us: Sequence[Micros], rows: range
+) -> None:
+    """Draw the measured gaps. Once a long outage has displaced them, draw their mean and deviation as a bell."""
+    weights = [0.0] * axis.column_count
+    if len(gaps_us) >= _GAPS_MIN:
+        label = "recent gaps"
+        for gap_us in gaps_us:
+            weights[_x_at(axis, gap_us) - axis.left_x] += 1
+    else:
+        label = "usual gaps"
+        for column in range(axis.column_count):
+            distance_us = (axis.left_x + column - _x_at(axis, sample.mean_us)) * axis.column_us
+            weights[column] = round(exp(-((distance_us / max(1, sample.std_us)) ** 2) / 2), 2)
+    canvas.put(1, rows[-1], label, "dim")
+    highest = max(weights)
+    limit_x = _x_at(axis, sample.limit_us())
+    for x, weight in enumerate(weights, axis.left_x):
+        draw_column(canvas, x, rows, weight / highest, "bad" if x > limit_x else "good", ascii=ui.ascii)
+
+
+def _label_limits(canvas: Canvas, axis: TimeAxis, sample: PeerSample) -> None:
+    labels = {choose_phi_detector(sample.tuning): f"φ = {sample.tuning.threshold:g}", "timeout": "timeout"}
+    for detector, label in labels.items():
+        x = _x_at(axis, sample.limit_us(detector))
+        for start in (x + 1, x - len(label) - 2):
+            if start >= 0 and canvas.is_blank(start, 0, len(label) + 2):
+                canvas.put(start, 0, f" {label} ", style_of(detector))
+                break
+
+
+def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading) -> None:
+    sample = reading.sample
+    phi = choose_phi_detector(sample.tuning)
+    ticks = [(sample.limit_us(name), style_of(name)) for name in (sample.tuning.detector, phi, "timeout")]
+    for at_us, style in (*ticks, (sample.mean_us, "good")):  # the most important first, in case they collide
+        label = f" {duration(at_us)} "
+        x = max(axis.left_x, _x_at(axis, at_us) - len(label) // 2)
+        if canvas.is_blank(x, y, len(label)):
+            canvas.put(x, y, label, style)
+    if canvas.is_blank(axis.left_x, y, 2):  # "0 161 ms" would read as one number
+        canvas.put(axis.left_x, y, "0", "axis")
+    end_x = axis.left_x + axis.column_count
+    for x in range(axis.left_x, end_x):
+        if canvas.is_blank(x, y, 1):
+            canvas.put_cell((x, y), "─", "line")
+    if reading.silence_us == NO_HEARTBEAT:
+        canvas.put(end_x + 1, y, "no heartbeat yet", "title")
+        return
+    if axis.column_at(reading.silence_us) >= axis.column_count:
+        canvas.put(end_x - 2, y, "╱╱", "axis")
+    verb = "was silent" if reading.ended_us else "silent"
+    canvas.put(end_x + 1, y, f"{verb} for {duration(reading.silence_us)}", "title")
+
+
+def _draw_lane(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading, detector: str) -> None:
+    """Draw the silence as an arrow that grows towards the detector's limit, and turns red at the suspicion."""
+    style = style_of(detector)
+    name = detector if detector == "timeout" else f"φ {detector}"
+    canvas.put(1, y, name, f"{style}+bold" if detector == reading.sample.tuning.detector else style)
+    limit_x = _x_at(axis, reading.sample.limit_us(detector))
+    canvas.put(axis.left_x, y, "┄" * (limit_x - axis.left_x), "line")
+    if reading.silence_us != NO_HEARTBEAT:
+        end_x = _x_at(axis, reading.silence_us)
+        canvas.put(axis.left_x, y, "━" * (end_x - axis.left_x) + "▶", style)
+        if detector in reading.suspected_after_us:
+            x = _x_at(axis, reading.suspected_after_us[detector])
+            canvas.put(x, y, "■" * (end_x - x) + "▶", "bad")
+    canvas.put(limit_x, y, "┃", style)
+
+
+def _describe_result(view: ClusterView, reading: Reading, detector: str) -> tuple[str, str]:
+    sample = reading.sample
+    is_active = detector == sample.tuning.detector
+    if reading.silence_us == NO_HEARTBEAT:
+        if not is_active:
+            return "", ""
+        if reading.is_suspected:
+            return "SUSPECTED", "bad"
+        return f"suspects in {duration(find_countdown_us(view, reading.pair))}", "warn"
+    if detector in reading.suspected_after_us:
+        after = duration(reading.suspected_after_us[detector])
+        if is_active:
+            return f"SUSPECTED at {after}", "bad"
+        return f"would suspect: {after}", "text"
+    if reading.ended_us:
+        return "tolerated it" if is_active else "would tolerate it", "text"
+    left_us = sample.limit_us(detector) - reading.silence_us
+    if left_us > 0 and is_active and is_late(sample):
+        return f"suspects in {duration(left_us)}", "warn"
+    if left_us > 0:
+        return f"{duration(left_us)} left", "dim"
+    return "suspended" if is_suspended(view, reading.pair, sample) else "limit reached", "warn"
+
+
+def _render_formula(sample: PeerSample) -> Row:
+    """Show where the active detector's limit comes from. The terms are in ms, so that they add up."""
+    tuning = sample.tuning
+    limit_ms = sample.limit_us() // MS
+    mean_ms = sample.mean_us // MS
+    total = (f"{limit_ms} ms", f"{style_of(tuning.detector)}+bold")
+    start: Row = ((" limit".ljust(_LABEL_WIDTH), "dim"), total)
+    if tuning.detector == "timeout":
+        return (*start, (", whatever the gaps: the timeout decides, not φ", "text"))
+    usual: Row = (*start, (" = ", "text"), (f"{mean_ms} usual gap", "good"))
+    if tuning.detector == "cassandra":
+        factor = sample.limit_us() / max(1, sample.mean_us)
+        return (*usual, (f" × {factor:.1f}, for a threshold of {tuning.threshold:g}", "text"))
+    pause_ms = tuning.acceptable_pause_us // MS
+    jitter_ms = limit_ms - mean_ms - pause_ms
+    sign = "-" if jitter_ms < 0 else "+"  # a threshold below 0.3 is reached before the mean
+    return (*usual, (f" + {pause_ms} acceptable pause {sign} {abs(jitter_ms)} for jitter", "text"))
