@@ -45,6 +45,10 @@ def peers_near_conviction(state: NodeState) -> tuple[PeerStatus, ...]:
     )
 
 
+def name_phi(*, ascii: bool) -> str:
+    return "phi" if ascii else "φ"
+
+
 def format_phi(phi_tenths: int) -> str:
     """Format φ as `0.3`, `12` or `99+`, or as a dash if there is no evidence."""
     if phi_tenths < 0:

@@ -25,6 +25,7 @@ from tui.modes.lab.panes.detector.silences import (
 )
 from tui.modes.lab.panes.detector.window import select_window
 from tui.modes.lab.panes.hints import ADVICE_STEPS, HEAL, build_hints
+from tui.modes.lab.panes.suspicion import name_phi
 from tui.modes.lab.state import is_phi_chart_shown
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration
@@ -48,7 +49,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if advice is not None and not has_obstacle and _is_about_pause(view, reading, advice):
         return _render_advice(advice, view, ui, width, height)
     hints = build_hints((HEAL,), view, ui)
-    return narrator.render_sentence(explain_reading(view, reading), hints, view, ui, width, height)
+    text, style = explain_reading(view, reading)
+    text = text.replace("φ", name_phi(ascii=ui.ascii))
+    return narrator.render_sentence((text, style), hints, view, ui, width, height)
 
 
 def _is_about_pause(view: ClusterView, reading: Reading, advice: Advice) -> bool:

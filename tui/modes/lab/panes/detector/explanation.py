@@ -27,7 +27,7 @@ def explain_reading(view: ClusterView, reading: Reading) -> tuple[str, str]:
     end_us = reading.ended_us or sample.lab_us
     faults = name_disturbances(view, reading.pair, end_us - reading.silence_us, end_us)
     if reading.suspected_after_us:
-        gap = f"{observer} got no heartbeat for {duration(reading.silence_us)}{faults}"
+        gap = f"{observer} measured {duration(reading.silence_us)} of silence{faults}"
         outcome = "False alarm" if reading.is_suspected else "No alarm"
         return f"{outcome}: {peer} is running, but {gap}. {_compare(reading)}", "warn"
     usual = f"{observer} gets a heartbeat of {peer} about every {duration(sample.mean_us)}{faults}"
@@ -112,11 +112,14 @@ def _compare(reading: Reading) -> str:
     if sample.tuning.detector == "timeout":
         other = choose_phi_detector(sample.tuning)
         name = "φ"
+    is_harmless = reading.cause in (SuspicionCause.FALSE, SuspicionCause.PAUSED)
     if other not in reading.suspected_after_us:
-        return f"{name} would have tolerated it." if reading.ended_us else f"{name} would still be waiting."
+        if not reading.ended_us:
+            return f"{name} would still be waiting."
+        return f"{name} would have {'tolerated' if is_harmless else 'missed'} it."
     if not reading.is_suspected:
         return f"{name} would have suspected it."
-    if reading.cause in (SuspicionCause.FALSE, SuspicionCause.PAUSED):
+    if is_harmless:
         return f"{name} would be wrong too."
     lag_ms = reading.suspected_after_us[other] // MS - reading.suspected_after_us[sample.tuning.detector] // MS
     return f"{name} would have noticed {duration(abs(lag_ms) * MS)} {'later' if lag_ms > 0 else 'sooner'}."

@@ -12,14 +12,14 @@ from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis
 from tui.modes.lab.panes.detector.reading import find_outage_cause, find_present_cause, is_late, is_suspended
-from tui.modes.lab.panes.suspicion import convicted_peers, format_phi
+from tui.modes.lab.panes.suspicion import convicted_peers, format_phi, name_phi
 from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import duration, join_names, merge_spans, window_around
 
 _NAME_WIDTH = 5
-_STATUS_WIDTH = 47  # the silence, φ and the longest opinion
+_STATUS_WIDTH = 48  # the silence, φ and the longest opinion
 _STRIP_WIDTH_MIN = 8
 _TRUTHS = {
     SuspicionCause.CRASHED: (" ✓ crashed", "text"),
@@ -50,7 +50,7 @@ def render_heartbeats(view: ClusterView, ui: UiState, pair: NodePair, width: int
         marker = "▸" if peer == state.selected_node else " "
         name = (f"{marker}{peer:<3}", "cursor" if peer == pair.peer else "text")
         strip = _render_strip(peer_samples(view, pair.observer, peer, axis.start_us), axis, background)
-        lines.append((name, (" ", ""), *strip, *_render_status(view, NodePair(pair.observer, peer))))
+        lines.append((name, (" ", ""), *strip, *_render_status(view, ui, NodePair(pair.observer, peer))))
     if len(shown) < len(peers):
         lines.append(_summarize_hidden(view, pair.observer, set(peers) - set(shown)))
     return lines[:height]
@@ -89,7 +89,7 @@ def _render_strip(samples: Sequence[PeerSample], axis: TimeAxis, background: Seq
     return merge_spans(cells)
 
 
-def _render_status(view: ClusterView, pair: NodePair) -> Row:
+def _render_status(view: ClusterView, ui: UiState, pair: NodePair) -> Row:
     sample = latest_sample(view, *pair)
     process = view.nodes[pair.observer].process
     if process != "up":
@@ -103,8 +103,8 @@ def _render_status(view: ClusterView, pair: NodePair) -> Row:
     elif is_late(sample) or not sample.alive:
         silence = f"silent {duration(sample.silence_us)}"
     if sample.tuning.detector != "timeout":
-        level = f"φ {format_phi(sample.phi_tenths)}"
-    return ((f" {silence:<15}{level:<7}", "text" if silence else "dim"), *_render_opinion(view, pair, sample))
+        level = f"{name_phi(ascii=ui.ascii)} {format_phi(sample.phi_tenths)}"
+    return ((f" {silence:<15}{level:<8}", "text" if silence else "dim"), *_render_opinion(view, pair, sample))
 
 
 def _render_opinion(view: ClusterView, pair: NodePair, sample: PeerSample) -> Row:

@@ -12,6 +12,7 @@ from tui.modes.lab.panes.detector.limit import style_of
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis, draw_column
 from tui.modes.lab.panes.detector.reading import choose_phi_detector, list_disturbances
+from tui.modes.lab.panes.suspicion import name_phi
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
@@ -36,10 +37,10 @@ def render_learning(view: ClusterView, ui: UiState, pair: NodePair, width: int, 
     canvas = Canvas(width, height - 1)
     _draw_limits(canvas, axis, ui, samples, range(height - 2))
     _draw_disturbances(canvas, axis, view, pair, now_us)
-    _draw_tally(canvas, chart_width + 2, view, choose_phi_detector(samples[-1].tuning))
+    _draw_tally(canvas, chart_width + 2, view, ui, choose_phi_detector(samples[-1].tuning))
     title = (("SILENCE ALLOWED", "heading"), (f"  for {pair.peer}, last {span_us // SECOND} s", "dim"))
     tally_title = (("─ ", "frame"), ("ALARMS", "heading"), (" all nodes", "dim"))
-    columns = ((f"{'φ':>5}", style_of("akka")), (f"{'timeout':>9}", style_of("timeout")))
+    columns = ((f"{name_phi(ascii=ui.ascii):>5}", style_of("akka")), (f"{'timeout':>9}", style_of("timeout")))
     return [(*render_rule(title, chart_width), *tally_title, *columns), *canvas.to_rows()]
 
 
@@ -65,7 +66,7 @@ def _draw_limits(canvas: Canvas, axis: TimeAxis, ui: UiState, samples: Sequence[
             canvas.put_cell((x, row_at(then_us)), "─", style_of("timeout"))
         elif canvas.character_at(x, row_at(then_us)) == "█":
             canvas.put_cell((x, row_at(then_us)), "─", f"{style_of('akka')}+inverse")
-    labels = [(_phi_limit_us(latest), "φ", "akka"), (timeout_us, "timeout", "timeout")]
+    labels = [(_phi_limit_us(latest), name_phi(ascii=ui.ascii), "akka"), (timeout_us, "timeout", "timeout")]
     y = -1
     for limit_us, name, detector in sorted(labels, reverse=True):
         y = max(y + 1, row_at(limit_us))
@@ -98,7 +99,8 @@ def _draw_disturbances(canvas: Canvas, axis: TimeAxis, view: ClusterView, pair: 
     for disturbance in disturbances:
         columns = axis.columns_between(disturbance.began_us, disturbance.ended_us)
         canvas.put(axis.left_x + columns.start, y, "━" * len(columns), "warn")
-    command = disturbances[-1].command
+    command, began_us, ended_us = disturbances[-1]
+    columns = axis.columns_between(began_us, ended_us)
     for label in (f" {command} ", f" {command.split()[0]} "):
         if len(label) + 2 <= len(columns):
             start = columns.start + 1
@@ -111,7 +113,7 @@ def _draw_disturbances(canvas: Canvas, axis: TimeAxis, view: ClusterView, pair: 
             return
 
 
-def _draw_tally(canvas: Canvas, x: int, view: ClusterView, phi_detector: str) -> None:
+def _draw_tally(canvas: Canvas, x: int, view: ClusterView, ui: UiState, phi_detector: str) -> None:
     phi = view.alarm_counts.get(phi_detector, {})
     timeout = view.alarm_counts.get("timeout", {})
     for y, (label, causes) in enumerate(_TALLY_ROWS.items()):
@@ -123,4 +125,6 @@ def _draw_tally(canvas: Canvas, x: int, view: ClusterView, phi_detector: str) ->
     if excess > 0:
         canvas.put(x, len(_TALLY_ROWS), "fewer false alarms: timeout", f"{style_of('timeout')}+bold")
     elif excess < 0:
-        canvas.put(x, len(_TALLY_ROWS), "fewer false alarms: φ", f"{style_of(phi_detector)}+bold")
+        canvas.put(
+            x, len(_TALLY_ROWS), f"fewer false alarms: {name_phi(ascii=ui.ascii)}", f"{style_of(phi_detector)}+bold"
+        )

@@ -16,6 +16,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.plot import HEAVY_LINE, HEAVY_LINE_ASCII, TimeAxis, draw_column, draw_curve
 from tui.modes.lab.panes.detector.reading import Reading, choose_phi_detector, find_countdown_us, is_late, is_suspended
 from tui.modes.lab.panes.detector.silences import list_gaps_us
+from tui.modes.lab.panes.suspicion import name_phi
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
@@ -47,10 +48,10 @@ def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, h
     if axis_row:
         gaps_us = list_gaps_us(view, reading.pair)
         _draw_gaps(canvas, axis, ui, sample, gaps_us, range(curve_rows, axis_row))
-        _label_limits(canvas, axis, sample)
+        _label_limits(canvas, axis, ui, sample)
     _draw_axis(canvas, axis, axis_row, reading)
     for y, detector in enumerate(detectors, axis_row + 1):
-        _draw_lane(canvas, axis, y, reading, detector)
+        _draw_lane(canvas, axis, ui, y, reading, detector)
         canvas.put(width - _RESULT_WIDTH + 1, y, *_describe_result(view, reading, detector))
     return [_render_title(view, reading, width), *canvas.to_rows(), _render_formula(sample)]
 
@@ -88,7 +89,7 @@ def _draw_phi(canvas: Canvas, axis: TimeAxis, ui: UiState, sample: PeerSample, r
         heights.append(min(top - 1, round(top * phi / sample.tuning.threshold)))
     glyphs = HEAVY_LINE_ASCII if ui.ascii else HEAVY_LINE
     draw_curve(canvas, (axis.left_x, top), [*heights, top], glyphs, style_of(detector))
-    canvas.put(1, top, "suspicion φ", "dim")
+    canvas.put(1, top, "suspicion", "dim")
 
 
 def _draw_gaps(
@@ -112,8 +113,9 @@ def _draw_gaps(
         draw_column(canvas, x, rows, weight / highest, "bad" if x > limit_x else "good", ascii=ui.ascii)
 
 
-def _label_limits(canvas: Canvas, axis: TimeAxis, sample: PeerSample) -> None:
-    labels = {choose_phi_detector(sample.tuning): f"φ = {sample.tuning.threshold:g}", "timeout": "timeout"}
+def _label_limits(canvas: Canvas, axis: TimeAxis, ui: UiState, sample: PeerSample) -> None:
+    threshold = f"{name_phi(ascii=ui.ascii)} = {sample.tuning.threshold:g}"
+    labels = {choose_phi_detector(sample.tuning): threshold, "timeout": "timeout"}
     for detector, label in labels.items():
         x = _x_at(axis, sample.limit_us(detector))
         for start in (x + 1, x - len(label) - 2):
@@ -146,10 +148,10 @@ def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading) -> None
     canvas.put(end_x + 1, y, f"{verb} for {duration(reading.silence_us)}", "title")
 
 
-def _draw_lane(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading, detector: str) -> None:
+def _draw_lane(canvas: Canvas, axis: TimeAxis, ui: UiState, y: int, reading: Reading, detector: str) -> None:
     """Draw the silence as an arrow that grows towards the detector's limit, and turns red at the suspicion."""
     style = style_of(detector)
-    name = detector if detector == "timeout" else f"φ {detector}"
+    name = detector if detector == "timeout" or ui.ascii else f"φ {detector}"
     canvas.put(1, y, name, f"{style}+bold" if detector == reading.sample.tuning.detector else style)
     limit_x = _x_at(axis, reading.sample.limit_us(detector))
     canvas.put(axis.left_x, y, "┄" * (limit_x - axis.left_x), "line")
@@ -194,7 +196,7 @@ def _render_formula(sample: PeerSample) -> Row:
     total = (f"{limit_ms} ms", f"{style_of(tuning.detector)}+bold")
     start: Row = ((" limit".ljust(_LABEL_WIDTH), "dim"), total)
     if tuning.detector == "timeout":
-        return (*start, (", whatever the gaps: the timeout decides, not φ", "text"))
+        return (*start, (", whatever the gaps: the fixed timeout decides", "text"))
     usual: Row = (*start, (" = ", "text"), (f"{mean_ms} usual gap", "good"))
     if tuning.detector == "cassandra":
         factor = sample.limit_us() / max(1, sample.mean_us)

@@ -6,6 +6,7 @@ node that is running and reachable).
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId, sorted_by_number
@@ -59,10 +60,10 @@ def most_notable_pair(view: ClusterView) -> NodePair | None:
 def latest_episode(view: ClusterView) -> Episode | None:
     """Return the newest outage that still lasts, or else the last outage or a later false suspicion."""
     outages = (*_latest_process_outages(view), *_latest_partition_outage(view))
-    if not any(node.process == "up" for node in view.nodes.values()):
-        # No node observes these pauses. Stay with a crash, which the paused nodes have yet to judge.
-        outages = tuple(each for each in outages if view.nodes[each.pair.peer].process == "down") or outages
-    outage = max(outages, key=lambda each: (not each.ended_us, each.ended_us or each.began_us), default=None)
+    # Following every pause of a stuttering node would switch away from a lasting outage and back, twice a second.
+    stuttering = _find_stuttering_nodes(view)
+    lasting = [each for each in outages if not each.ended_us and each.pair.peer not in stuttering]
+    outage = max(lasting or outages, key=lambda each: (not each.ended_us, each.ended_us or each.began_us), default=None)
     since_us = 0 if outage is None else outage.ended_us + FOLLOW_AFTER_END_US
     false_suspicions = [
         verdict
@@ -81,9 +82,21 @@ def latest_episode(view: ClusterView) -> Episode | None:
 
 
 def default_observer(view: ClusterView, peer: NodeId) -> NodeId:
-    """Return the first running node other than `peer`, or the first other node if none is running."""
+    """Return the first node other than `peer`, preferring one that runs, and then one that does not stutter."""
     others = sorted_by_number(node for node in view.nodes if node != peer)
-    return next((node for node in others if view.nodes[node].process == "up"), others[0])
+    stuttering = _find_stuttering_nodes(view)
+    return min(others, key=lambda node: (view.nodes[node].process != "up", node in stuttering))
+
+
+def _find_stuttering_nodes(view: ClusterView) -> set[NodeId]:
+    """Return the nodes that were paused more than once in the last `SWITCH_PERIOD_US`."""
+    pauses: Counter[NodeId] = Counter()
+    for change in reversed(view.process_changes):
+        if change.at_us < view.now_us - SWITCH_PERIOD_US:
+            break
+        if change.state == "paused":
+            pauses[change.node] += 1
+    return {node for node, count in pauses.items() if count > 1}
 
 
 def _latest_process_outages(view: ClusterView) -> list[Episode]:

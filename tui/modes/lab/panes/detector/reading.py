@@ -95,20 +95,47 @@ def _select_silence(view: ClusterView, pair: NodePair) -> Reading | None:
     if sample.silence_us == NO_HEARTBEAT:
         suspected = {} if sample.alive else {sample.tuning.detector: sample.limit_us()}
         return Reading(pair, sample, NO_HEARTBEAT, suspected, find_present_cause(view, pair, sample))
-    *earlier, current = history.silences
+    current = history.silences[-1]
     present = _read_silence(view, pair, history, current)._replace(cause=find_present_cause(view, pair, sample))
     if not present.is_ordinary or is_suspended(view, pair, sample):
         return present
-    for silence in reversed(earlier):
+    past = _find_past_silence(view, pair, history)
+    since_us = past.ended_us + CONVICTION_DELAY_MAX_US if past else history.samples[0].lab_us
+    return _find_hidden_suspicion(view, present, since_us) or past or present
+
+
+def _find_past_silence(view: ClusterView, pair: NodePair, history: PairHistory) -> Reading | None:
+    sample = history.samples[-1]
+    for silence in reversed(history.silences[:-1]):
         then = silence.segments[-1].sample
         if (then.tuning, then.epoch) != (sample.tuning, sample.epoch):
             break  # after a change of settings, the user wants to see the new limit
         if not is_notable_silence(history, silence):
             continue
         past = _read_silence(view, pair, history, silence)
+        if past.suspected_after_us.keys() < _list_reached_limits(then, past.silence_us).keys():
+            continue  # the observer was paused in this silence, so the limits do not explain its outcome
         if not past.is_ordinary:
             return past._replace(ended_us=silence.end_us)
-    return present
+    return None
+
+
+def _find_hidden_suspicion(view: ClusterView, present: Reading, since_us: Micros) -> Reading | None:
+    """Return an ended suspicion that the heartbeat times do not show, as when the observer's clock jumps."""
+    sample = present.sample
+    verdicts = [each for each in view.verdicts if (each.observer, each.subject) == present.pair]
+    if len(verdicts) < 2 or verdicts[-1].is_suspected:
+        return None
+    began, ended = verdicts[-2:]
+    if began.cause is None or lab_us(view, began.at_us) <= since_us or view.tuning_at(began.at_us) != sample.tuning:
+        return None
+    suspected = {sample.tuning.detector: began.silence_us} | _list_reached_limits(sample, ended.silence_us)
+    return Reading(present.pair, sample, ended.silence_us, suspected, began.cause, lab_us(view, ended.at_us))
+
+
+def _list_reached_limits(sample: PeerSample, silence_us: Micros) -> dict[str, Micros]:
+    detectors = (choose_phi_detector(sample.tuning), "timeout")
+    return {name: sample.limit_us(name) for name in detectors if sample.limit_us(name) <= silence_us}
 
 
 def _read_silence(view: ClusterView, pair: NodePair, history: PairHistory, silence: Silence) -> Reading:

@@ -29,6 +29,13 @@ def test_ended_outage_is_followed_until_the_next_episode() -> None:
     assert selected_pair(view_of([*pause, conviction(18_000, "n2", "n1")]), AUTO) == ("n2", "n1")
 
 
+def test_stuttering_node_does_not_switch_the_pair() -> None:
+    events = [process(500, "n3", "down"), process(1000, "n1", "paused"), process(1600, "n1", "up")]
+    for change in (process(2000, "n1", "paused"), process(2600, "n1", "up")):
+        events.append(change)
+        assert selected_pair(view_of(events), AUTO) == ("n2", "n3")
+
+
 def test_partition_is_seen_from_the_largest_side() -> None:
     assert selected_pair(view_of(cut(at(1000), 1, ("n2", "n3"), ("n1",))), AUTO) == ("n2", "n1")
 

@@ -95,6 +95,7 @@ def test_limit_and_tally_match_the_detectors_under_overlapping_faults(detector, 
         ("pause n2 600ms", 5, ["WHY n1 SUSPECTED n2 4 s ago", "would tolerate it", "Press A"]),
         ("crash n2", 40, ["SUSPECTED ✓ crashed", "usual gaps", "SUSPECTED at 40", "would suspect: 1.0 s"]),
         ("partition n2 > n1,n3", 12, ["SUSPECTED ✓ unreachable", "one-way partition", "SUSPECTED at 40"]),
+        ("skew n1 5s", 2, ["False alarm", "under skew n1 +5s"]),
         ("loss all 70%", 3, ["False alarm", "under loss all 70%", "fewer false alarms: timeout"]),
     ],
 )
