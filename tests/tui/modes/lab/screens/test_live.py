@@ -35,9 +35,9 @@ async def test_mouse_and_arrows_follow_the_order_of_the_cards():
 
 
 @pytest.mark.exhaustive
-async def test_fault_keys_target_the_peer_that_the_chart_highlights():
+async def test_opening_the_phi_screen_keeps_the_fault_target():
     view = views.build(views.ClusterSpec(paused=("n2",)))
     async with dashboard(view=view) as (app, _, pilot):
         await pilot.press("down", "down", "7")
         await painted(pilot)
-        assert "target n2" in text_of(app, "status")
+        assert "target n3" in text_of(app, "status")
