@@ -222,7 +222,7 @@ def list_disturbances(view: ClusterView, pair: NodePair, start_us: Micros, end_u
     for fault, ended_us in periods:
         if fault.kind not in _DISTURBING_FAULTS or set(pair).isdisjoint(fault.targets or pair):
             continue
-        command = display_command(fault.text).partition(" for ")[0].replace(",".join(view.nodes), "all")
+        command = display_command(fault.text).replace(",".join(view.nodes), "all")
         disturbance = Disturbance(command, lab_us(view, fault.at_us), lab_us(view, ended_us))
         if disturbance.began_us <= end_us and disturbance.ended_us >= start_us:
             found.append(disturbance)

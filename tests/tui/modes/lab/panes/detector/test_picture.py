@@ -114,7 +114,8 @@ def test_chart_widens_to_keep_the_start_of_an_outage():
 
 def test_history_shows_the_limit_grow_and_shrink():
     lab = SimulatedLab(1, nodes=3)
-    lab.run("loss all 60% for 30s", 140)
+    lab.run("loss all 60%", 30)
+    lab.run("heal", 110)
     *area, faults = lines(picture.rows(lab.view, N2_AT_N1, 80, 18))[-4:]
     heights = [sum(row.ljust(80)[x] in "▁▂▃▄▅▆▇█" for row in area) for x in range(31)]
     first, *between, last = filter(None, heights)
