@@ -41,6 +41,7 @@ class Exchange:
     attempt: Attempt
     id: int  # of its record, or 0
     interception: Interception | None = None
+    received_status: RequestEvent | None = None  # of an HTTP response whose body is still to come
 
 
 # Receives a write and its requests, before the server can respond to them.
@@ -169,7 +170,9 @@ class RequestReader:
         exchange = self._pending[event.request.number]
         self._tally.respond(exchange.attempt, event, now_us)
         if event.kind == "answered" or self._loss:
-            self._records.answer(event, self._loss, now_us)
+            self._records.answer(event, "" if exchange.received_status else self._loss, now_us)
+        elif event.status:
+            exchange.received_status = event
         if event.kind == "answered":
             del self._pending[event.request.number]
 
@@ -183,8 +186,11 @@ class RequestReader:
         self.stop_sending(now_us)
         if not self._loss:
             self._loss = "connection"
-            for number in self._pending:
-                self._records.lose(number, now_us)
+            for number, exchange in self._pending.items():
+                if exchange.received_status:  # many HTTP callers want no more than that
+                    self._records.answer(exchange.received_status, "", now_us)
+                else:
+                    self._records.lose(number, now_us)
             self._records.settle_rest(self._decoder.predict_end(), now_us)
 
     def fail(self, now_us: Micros) -> None:
@@ -198,6 +204,8 @@ class RequestReader:
     def _count_unanswered(self, now_us: Micros) -> None:
         for exchange in self._pending.values():
             self._tally.lose(exchange.attempt, now_us)
+            if not self._loss:  # the caller still wanted the rest
+                exchange.received_status = None
 
     def _forget_pending(self) -> None:
         for exchange in self._pending.values():

@@ -25,7 +25,7 @@ class StoryLine(msgspec.Struct, frozen=True):
         is_wrong: Whether the event shows the violation.
         requested_us, is_final: When an operation was sent, and whether it is a final read.
         remark: What the story adds below its lines if it shows this one.
-        verb, request, label: For a picture: a fault's verb, or a request and its name in a few words.
+        verb, request: For a picture: a fault's verb, or a request.
     """
 
     at_us: Micros
@@ -42,7 +42,6 @@ class StoryLine(msgspec.Struct, frozen=True):
     remark: str = ""
     verb: str = ""
     request: RequestRecord | None = None
-    label: str = ""
 
 
 class FailureStory(msgspec.Struct, frozen=True):

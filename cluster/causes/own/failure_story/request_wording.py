@@ -27,7 +27,11 @@ _COLUMN_LISTS = (
 def label_request(request: RequestRecord, followed_id: str) -> str:
     """Name a request by its command, its table, key or path, and the ID if it has it."""
     words = request.text.split()[:2]
-    if request.subject and request.subject not in request.shape.split()[:2]:  # as in `INSERT INTO orders`
+    if not request.access:  # an older record has no subject
+        words = [request.text]
+    elif request.access == "control" and request.text.endswith(")"):  # `EXEC` lists its commands
+        words = words[:1]
+    elif request.subject and request.subject not in request.shape.split()[:2]:  # as in `INSERT INTO orders`
         words[1:] = [request.subject]
     label = abridge(" ".join(words), _LABEL_CHARS_MAX, followed_id)
     if has_id(request.text, followed_id) and not has_id(label, followed_id):

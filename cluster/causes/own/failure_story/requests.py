@@ -18,7 +18,7 @@ from cluster.causes.own.failure_story.request_context import list_lockout
 from cluster.causes.own.failure_story.request_ids import find_trail, has_id
 from cluster.causes.own.failure_story.request_races import Race
 from cluster.causes.own.failure_story.request_remarks import describe_coverage, describe_missing
-from cluster.causes.own.failure_story.request_wording import SLOW_US, describe_exchange, describe_fate, label_request
+from cluster.causes.own.failure_story.request_wording import SLOW_US, describe_exchange, describe_fate
 from cluster.causes.own.failure_story.suspects import Fault
 from cluster.telemetry.traffic import RequestRecord
 from cluster.text.phrases import format_count
@@ -97,7 +97,6 @@ class RequestStory:
             text=f"{self._name(request.source)} to {self._name(request.target)}: {text}",
             requested_us=request.sent_us,
             request=request,
-            label=label_request(request, self.trail.id),
         )
 
     def _find_position(self, request: RequestRecord, shown: Sequence[RequestRecord]) -> tuple[int, bool]:
@@ -107,6 +106,8 @@ class RequestStory:
         return position, position != request.id
 
     def _has_passed_id(self, giver: RequestRecord, taker: RequestRecord) -> bool:
+        if _is_next_step(taker, giver):
+            return False
         word = self.trail.id
         return has_id(giver.text, word) and has_id(taker.result, word) and not has_id(taker.text, word)
 
@@ -117,10 +118,17 @@ class RequestStory:
         for other in meanwhile:
             if other.target != request.target or other.connection == request.connection or other.access == "read":
                 continue
-            if other.source == request.source and other.sent_us == request.ended_us:  # the caller's next step
+            if self._has_passed_id(other, request):
+                return True
+            if _is_next_step(request, other) or other.subject not in ("", request.subject):  # a COMMIT has none
                 continue
             # The two responses leave together, and either can arrive first. So compare the head start instead.
             had_time = other.sent_us - request.sent_us > other.ended_us - other.sent_us
-            if self._has_passed_id(other, request) or had_time or other.ended_us < request.ended_us:
+            if had_time or other.ended_us < request.ended_us:
                 return True
         return request.ended_us - request.sent_us >= SLOW_US
+
+
+def _is_next_step(request: RequestRecord, other: RequestRecord) -> bool:
+    """In virtual time, a caller sends its next request at the very instant of a response."""
+    return other.source == request.source and other.id > request.id and other.sent_us >= request.ended_us

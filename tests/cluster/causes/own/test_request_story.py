@@ -68,7 +68,9 @@ def test_older_recording_claims_no_fate_and_no_absence():
 def test_result_follows_the_request_that_produced_it(popped_s, pushed_s):
     pop = build(1, "BLPOP jobs 0", "[jobs, 102]", source="worker", connection=2, ended_us=popped_s * SECOND)
     push = build(2, "RPUSH jobs 102", ended_us=pushed_s * SECOND)
-    lines, _ = open_story([pop, push]).describe_all([])
+    step = build(9, "SADD busy 102", source="worker", connection=3, sent_us=pop.ended_us)
+    *lines, last = open_story([pop, push, step]).describe_all([])[0]
+    assert last.request == step
     assert [(line.request, line.at_us) for line in lines] == [(push, push.sent_us), (pop, pop.ended_us)]
 
 

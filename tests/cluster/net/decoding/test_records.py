@@ -82,6 +82,12 @@ def test_long_job_loses_its_timestamps_and_empty_fields_before_its_arguments():
     assert not job.is_text_whole
 
 
+def test_response_is_not_lost_if_its_caller_reads_only_the_status():
+    recorder = Recorder()
+    recorder.talk(b"POST /orders HTTP/1.1\r\n\r\n", b"HTTP/1.1 201 Created\r\nContent-Length: 9\r\n\r\n")
+    assert [(each.result, each.loss) for each in recorder.close()] == [("201", "")]
+
+
 def test_write_that_changes_nothing_is_empty():
     take_lock = resp("SET", "lock", "1", "NX")
     assert [record(take_lock, reply).is_empty for reply in (b"+OK\r\n", b"$-1\r\n")] == [False, True]
