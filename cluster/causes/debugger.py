@@ -241,7 +241,7 @@ class ReadOnlyDebugger(Generic[RunT]):
         return self._go_to_step(step)
 
     def _go_to_next_match(self, pattern: Pattern) -> CommandResult:
-        match = next(filter(self._is_ahead, self.find_matches(pattern)), None)
+        match = next(filter(self._is_ahead, self._list_stops(pattern)), None)
         if match is None:
             raise NotReached(self._not_found_text(pattern))
         answer = self._go_to_match(match)
@@ -251,6 +251,10 @@ class ReadOnlyDebugger(Generic[RunT]):
     def find_matches(self, pattern: Pattern, *, from_start: bool = False) -> Iterator[Match]:
         """Yield the matches after the current position, or those of the whole run."""
         return self.run.find_matches(pattern, 0 if from_start else self.step)
+
+    def _list_stops(self, pattern: Pattern) -> Iterator[Match]:
+        """Yield the matches at which `to` may stop."""
+        return self.find_matches(pattern)
 
     def _is_ahead(self, match: Match) -> bool:
         return match.stop_step > self.step

@@ -47,6 +47,12 @@ class RequestDebugger(ReadOnlyDebugger[_RunT]):
         requests = (queries.build_match(timeline, each) for each in queries.find_entries(timeline, pattern, start))
         return merge(requests, matches, key=lambda match: (match.step, self._time_of_match(match)))
 
+    def _list_stops(self, pattern: Pattern) -> Iterator[Match]:
+        # A script of 0.9.0 expects `to A117` to stop at a log line, and not at an earlier request.
+        if next(self.run.find_matches(pattern, 0), None):
+            return self.run.find_matches(pattern, self.step)
+        return self.find_matches(pattern)
+
     def _is_ahead(self, match: Match) -> bool:
         return isinstance(match, EntryMatch) or super()._is_ahead(match)
 

@@ -84,7 +84,7 @@ def find_entries(timeline: RequestTimeline, pattern: Pattern, start: int = 0) ->
     is_text_search = pattern.event == MESSAGE and not pattern.kinds and (pattern.body_terms or pattern.lost)
     if pattern.event != REQUEST and not is_text_search:
         return
-    terms = compile_terms(pattern.body_terms)
+    terms = compile_terms(term.rstrip("…") or term for term in pattern.body_terms)  # as a story shortens a UUID
     for entry in timeline.entries[start:]:
         if _matches(entry, pattern, terms):
             yield entry

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from cluster.causes.own.application.rows import UNDONE_FATES, RequestRow
 from cluster.causes.own.application.timeline import RequestTimeline
+from cluster.causes.own.failure_story.request_ids import has_id
 from cluster.causes.own.failure_story.request_wording import abridge, describe_fate, label_request
 from cluster.core.types import MS
 from cluster.telemetry.sequence import Step, Tone
@@ -35,7 +36,10 @@ def build_request_arrow(
     elif has_result and not request.text.startswith(request.result):  # PostgreSQL answers COMMIT with COMMIT
         result = f" → {abridge(request.result, _RESULT_CHARS_MAX, followed_id)}"
     label = label_request(request, followed_id) + warning
-    longer_texts = (request.text + warning + result, label + result)
+    text = abridge(request.text, len(request.text), followed_id)  # shortens only the UUIDs
+    longer_texts: tuple[str, ...] = (text + warning + result, label + result)
+    if request.access == "write" and not has_id(request.result, followed_id):  # its values say more than its result
+        longer_texts = (text + warning + result, text + warning, label + result)
     return Step(at_s, label, name(request.source), name(request.target), tone, longer_texts=longer_texts)
 
 
@@ -50,7 +54,7 @@ def build_response_arrow(request: RequestRecord, at_s: float, name: Callable[[st
         # Other rows can separate a result, such as `1`, from its request.
         longer_texts = () if text.startswith(command) else (f"{command} → {text}",)
         return Step(at_s, text, sender, receiver, tone, longer_texts=longer_texts, is_response=True)
-    if request.loss == "connection" and result:  # no alarm: many clients close a connection once they have the status
+    if request.loss == "connection" and result:  # the caller has given up, so the network is not to blame
         return Step(at_s, f"never read: {result}", sender, receiver, is_blocked=True, is_response=True)
     text = f"lost: {result}" if result else "no response"
     return Step(at_s, text, sender, receiver, "network", is_blocked=True, is_response=True)
@@ -68,15 +72,18 @@ def describe_result(request: RequestRecord) -> str:
 
 def describe_aftermath(timeline: RequestTimeline, request: RequestRecord) -> str:
     """Say what became of a request's write and of its response, or return "" if its result says it all."""
-    parts = [describe_fate(request)]
+    parts = []
     fault = timeline.strikes.get(request.id)
-    if request.loss == "response":
+    if fault and fault.kind == "crash":
+        parts.append(f"{timeline.name(request.source)} was killed before it read the response (fault {fault.id})")
+    elif request.loss == "response":
         cause = f" (fault {fault.id})" if fault else ""
         parts.append(f"the response was lost{cause}, and the connection was reset")
     elif fault:
         parts.append(f"fault {fault.id} struck here: {timeline.trace.protocols.name_servers(fault.text)}")
     if request.loss == "connection":
         parts.append(f"the connection ended before {timeline.name(request.source)} had the whole response")
+    parts.append(describe_fate(request))
     return mask_controls("; ".join(filter(None, parts)))
 
 

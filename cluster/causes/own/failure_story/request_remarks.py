@@ -23,10 +23,10 @@ def describe_coverage(records: StoryRecords, trail: Trail, shown: Sequence[Reque
     count = sum(contains_id(each, trail.id) for each in shown)
     sentences = []
     if count < total:
-        sentences.append(f"These include {count} of the {total} requests found with {trail.id}.")
+        sentences.append(f"The story has {count} of the {total} requests found with {trail.id}.")
     if gap := _describe_gap(records):
         sentences.append(f"Other requests may have {trail.id}, since {gap}.")
-    return " ".join(sentences) or f"These include all requests with {trail.id}."
+    return " ".join(sentences) or f"The story has all requests with {trail.id}."
 
 
 def _describe_gap(records: StoryRecords) -> str:

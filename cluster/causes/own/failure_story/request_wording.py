@@ -27,7 +27,7 @@ _COLUMN_LISTS = (
 def label_request(request: RequestRecord, followed_id: str) -> str:
     """Name a request by its command, its table, key or path, and the ID if it has it."""
     words = request.text.split()[:2]
-    if not request.access:  # an older record has no subject
+    if not request.access and len(request.shape.split()) > len(words):  # an older statement has no subject
         words = [request.text]
     elif request.access == "control" and request.text.endswith(")"):  # `EXEC` lists its commands
         words = words[:1]

@@ -20,8 +20,11 @@ from cluster.causes.own.failure_story.request_races import Race
 from cluster.causes.own.failure_story.request_remarks import describe_coverage, describe_missing
 from cluster.causes.own.failure_story.request_wording import SLOW_US, describe_exchange, describe_fate
 from cluster.causes.own.failure_story.suspects import Fault
+from cluster.core.types import MS, Micros
 from cluster.telemetry.traffic import RequestRecord
 from cluster.text.phrases import format_count
+
+_BLOCKED_US: Micros = 100 * MS  # a shorter wait can be latency, and then the server has kept the order of sending
 
 
 class RequestStory:
@@ -120,11 +123,9 @@ class RequestStory:
                 continue
             if self._has_passed_id(other, request):
                 return True
-            if _is_next_step(request, other) or other.subject not in ("", request.subject):  # a COMMIT has none
-                continue
-            # The two responses leave together, and either can arrive first. So compare the head start instead.
-            had_time = other.sent_us - request.sent_us > other.ended_us - other.sent_us
-            if had_time or other.ended_us < request.ended_us:
+            # It may have held a lock on the same data. A COMMIT has no subject.
+            is_rival = other.subject in ("", request.subject) and not _is_next_step(request, other)
+            if is_rival and other.sent_us - request.sent_us >= _BLOCKED_US:
                 return True
         return request.ended_us - request.sent_us >= SLOW_US
 

@@ -8,7 +8,7 @@ from cluster.causes.own.evidence import SIMULATED_RUN
 from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.steps import find_story_step
 from cluster.telemetry.events import ProcessChanged, UnexpectedExit
-from cluster.telemetry.traffic import MessageRecord, MessagesLogged, RequestsLogged
+from cluster.telemetry.traffic import MessageRecord, MessagesLogged, RequestsLogged, StderrLine, StderrLogged
 from tests.cluster.causes.own.application_runs import build_run, request
 
 POP = request(1, "worker redis", "BLPOP parcels 0", 10, 25, "[parcels, P702]")
@@ -37,6 +37,12 @@ def test_requests_that_share_a_step_are_visited_in_turn():
     assert result.startswith("step 0, 0.0250 s: redis to worker")
     with pytest.raises(NotReached):
         ask(run, "to RPUSH from worker")
+
+
+def test_word_in_a_log_still_leads_to_that_line():
+    run = build_run([POP, PUSH], StderrLogged(40_000, (StderrLine(at_us=40_000, node="n3", text="packed P702"),)))
+    assert "packed P702" in ask(run, "to P702")[0]
+    assert "RPUSH" in ask(run, "find P702")[0]
 
 
 def test_followed_write_comes_with_its_rollback_and_an_outage_with_its_end():

@@ -42,7 +42,7 @@ DOUBT = "Other requests may have 102, since"
 @pytest.mark.parametrize(
     ("more", "gaps", "conclusion"),
     [
-        ([], {}, f"{ABSENCE} These include all requests with 102."),
+        ([], {}, f"{ABSENCE} The story has all requests with 102."),
         ([], {"skipped": 1}, f"{DOUBT} some were not recorded."),
         ([], {"undecoded": 1}, f"{DOUBT} some traffic was not decoded."),
         ([build(4, "XADD events …", is_text_whole=False)], {}, f"{DOUBT} some values are cut or hidden."),
@@ -72,6 +72,13 @@ def test_result_follows_the_request_that_produced_it(popped_s, pushed_s):
     *lines, last = open_story([pop, push, step]).describe_all([])[0]
     assert last.request == step
     assert [(line.request, line.at_us) for line in lines] == [(push, push.sent_us), (pop, pop.ended_us)]
+
+
+def test_writes_that_overlap_only_by_latency_keep_their_order():
+    first = build(1, "SET stock 102", ended_us=SECOND + 16_000)
+    second = build(2, "SET stock 102", source="worker", connection=2, sent_us=SECOND + 14_000, ended_us=SECOND + 20_000)
+    lines, _ = open_story([first, second]).describe_all([])
+    assert [line.at_us for line in lines] == [first.sent_us, second.sent_us]
 
 
 def test_fault_is_linked_to_the_id_through_its_jobs_uuid():

@@ -32,7 +32,9 @@ def list_visible(view: DebugView, ui: UiState, width: int, height: int) -> list[
     window = window_around(len(numbered), focus, height)
     visible = numbered[window.start : window.stop]
     if window.stop < len(numbered):
-        note = f"  … {len(numbered) - window.stop + 1} more lines: press ↓, or z to zoom"
+        note = f"  … {len(numbered) - window.stop + 1} more lines: press ↓"
+        if not ui.zoom:
+            note += ", or z to zoom"
         visible[-1:] = [(None, ((note, "dim"),))]
     return visible
 

@@ -58,6 +58,10 @@ class RequestNavigator(UserNodeNavigator):
             match_count=match_count,
         )
 
+    def forget_matches(self) -> None:
+        if self.timeline:
+            self._set_state(replace(self._state, match_number=0, match_count=0))
+
     def change_options(self, **options: bool) -> None:
         """Change what is shown, and keep the selection as near as possible."""
         step = selection.selected_step(self._view, self._store.ui)
@@ -175,6 +179,8 @@ class _RequestSearch(SearchController):
         text = self._store.ui.filter
         found = _search(self._store.mode_view(DebugView).branch, text) if navigator.timeline else []
         if not found:
+            if inclusive:
+                navigator.forget_matches()
             return super()._try_jump(direction, inclusive=inclusive)
         for number, entry in list(enumerate(found, 1))[::direction]:
             # A new search begins with its first match.
