@@ -4,6 +4,7 @@ Main modules:
 - `events`: the types of *event*, each a fact that a process of the lab reports
 - `view`: `ClusterView` (the *view*), the state of the lab that screens display
 - `fold`: the reducer that applies an event to a view
+- `impact`: the harm to the clients during each fault, as part of the view
 - `run_story`: each action with its effects, as part of the view
 - `control`: the messages between the supervisor and the other processes
 - `specs`: the startup configuration of those processes

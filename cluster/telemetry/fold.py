@@ -24,6 +24,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.event_log import with_log_line
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
+from cluster.telemetry.impact.builder import with_evicted_entries, with_interval, with_older_fault
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
 from cluster.telemetry.log_entries import with_reported_log, with_truncation
 from cluster.telemetry.outages import with_connectivity, with_process_change
@@ -79,7 +80,10 @@ def fold_all(view: ClusterView, batch: Iterable[events.Event]) -> ClusterView:
 
 
 def _apply(view: ClusterView, event: events.Event) -> ClusterView:
-    return with_story(event, view, with_log_line(event, view, HANDLERS[type(event)](view, event)))
+    after = with_story(event, view, with_log_line(event, view, HANDLERS[type(event)](view, event)))
+    if after.story.last_id > view.story.last_id:
+        return with_evicted_entries(after, view.story)
+    return after
 
 
 def _keep_state(view: ClusterView, event: events.Event) -> ClusterView:
@@ -350,6 +354,8 @@ def _on_fault_ended(view: ClusterView, event: events.FaultEnded) -> ClusterView:
         return view
     past = PastFault(ended.fault, event.at_us, event.reason, event.residue, event.no_effect)
     left = {number: fault for number, fault in view.faults.items() if number != event.id}
+    if len(view.past_faults) >= PAST_FAULTS_MAX:
+        view = with_older_fault(view, view.past_faults[0])
     view = replace(view, faults=left, past_faults=(*view.past_faults, past)[-PAST_FAULTS_MAX:])
     if ended.fault.kind == "pause":
         view = apply_pause_change(view, ended.fault.targets, event.at_us)
@@ -377,7 +383,8 @@ def _on_command_done(view: ClusterView, event: events.CommandDone) -> ClusterVie
 def _on_ops_counted(view: ClusterView, event: events.OpsCounted) -> ClusterView:
     if view.frozen and view.ops is not None:  # no responses arrive during a freeze, so keep the last latencies
         event = replace(event, p50_us=view.ops.p50_us, p99_us=view.ops.p99_us)
-    return with_new_sample(replace(view, ops=event), event.at_us)
+    view = with_interval(replace(view, ops=event), event.at_us)
+    return with_new_sample(view, event.at_us)
 
 
 def _on_check_changed(view: ClusterView, event: events.CheckStatusChanged) -> ClusterView:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from cluster.telemetry.impact.builder import with_interval
 from cluster.telemetry.view import SAMPLE_INTERVAL_US, SAMPLES_MAX, ClusterView, Sample, Totals
 
 
@@ -18,7 +19,10 @@ def with_new_sample(view: ClusterView, now_us: int) -> ClusterView:
         return view
     totals = _sum_counters(view)
     sample = _build_sample(view, view.totals, totals, now_us, max(now_us - last, 1) / 1e6)
-    return replace(view, series=(*view.series, sample)[-SAMPLES_MAX:], totals=totals)
+    view = replace(view, series=(*view.series, sample)[-SAMPLES_MAX:], totals=totals)
+    if view.ops is None:  # otherwise, each report of the workload ends an interval
+        return with_interval(view, now_us)
+    return view
 
 
 def _sum_counters(view: ClusterView) -> Totals:

@@ -38,6 +38,7 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteReported,
 )
+from cluster.telemetry.impact.model import Impact
 from cluster.telemetry.log_lines import LogLine
 from cluster.telemetry.run_story.model import Story
 from cluster.telemetry.servers import ServerInfo, build_server_dialect
@@ -380,6 +381,8 @@ class ClusterView(msgspec.Struct, frozen=True):
     reset_us: Micros = 0  # when the latest `reset` started the nodes with empty disks
     heartbeat_archive: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # a few of `heartbeat_reports`, kept for longer
     alarm_counts: dict[str, dict[SuspicionCause, int]] = {}  # all suspicions by detector, including shadow detectors
+    impact: Impact = Impact()
+    older_faults: tuple[PastFault, ...] = ()  # those before `past_faults`, which only the Faults screen needs
 
     @property
     def has_user_nodes(self) -> bool:

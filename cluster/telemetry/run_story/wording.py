@@ -72,13 +72,18 @@ def describe_action(view: ClusterView, entry: Entry, names_max: int = _NAMES_MAX
                 f"{len(entry.faults)} faults end" if entry.detail == "expired" else f"heal {len(entry.faults)} faults"
             )
         case ActionKind.REPAIR:
-            words = name_servers(view, shorten_fault(view, entry.text, names_max)).split()
-            has_duration = words[-2:-1] == ["for"] and entry.verb != "every"
-            fault = " ".join(words[:-2] if has_duration else words)
+            fault = name_servers(view, shorten_fault(view, entry.text, names_max))
+            if entry.verb != "every":
+                fault = omit_duration(fault)
             return f"end of {fault}" if entry.detail == "expired" else f"heal {fault}"
         case ActionKind.FAILED_COMMAND:
             return name_servers(view, f"{display_command(entry.text)} failed: {entry.detail}")
     return name_servers(view, display_command(entry.text)) + (f" → {entry.detail}" if entry.detail else "")
+
+
+def omit_duration(command: str) -> str:
+    words = command.split()
+    return " ".join(words[:-2] if words[-2:-1] == ["for"] else words)
 
 
 def shorten_fault(view: ClusterView, text: str, names_max: int) -> str:

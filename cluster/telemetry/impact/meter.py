@@ -1,0 +1,110 @@
+"""Measures the harm between two readings of the request counters.
+
+A workload reports an outage late. If the leader is paused for a second, all clients wait, and `unavailable_us` grows
+only when the first of them gives up. So an interval in which they all wait counts at once, as an *advance*, which is
+deducted from the later report.
+"""
+
+from __future__ import annotations
+
+from math import sqrt
+
+from msgspec.structs import replace
+
+from cluster.core.types import MS, SECOND, Micros
+from cluster.telemetry.impact.model import Baseline, Harm, Meter, Reading, Source
+from cluster.telemetry.view import ClusterView
+
+# A busy machine can double a median of a few milliseconds. A slow interval must exceed both of these.
+_SLOW_FACTOR = 3
+_SLOW_MARGIN_US: Micros = 25 * MS
+_GAP_LATENCY_MIN_US: Micros = 50 * MS  # from this median on, some responses take the 100 ms that count as unavailable
+_SLOW_MAX_US: Micros = SECOND  # clients commonly give up by then, so a longer wait is an outage
+_HICCUP_US: Micros = 150 * MS  # a busy machine causes shorter gaps without any fault
+# Without a workload, silence is only an outage if the last intervals before the fault each had several requests.
+_STEADY_INTERVALS = 3
+_STEADY_REQUESTS = 3
+_BASELINE_INTERVALS = 10  # the baseline forgets the cluster's start within seconds
+_NOISE_DEVIATIONS = 3  # some workloads always have failures, such as conflicts, and their number varies
+
+
+def take_reading(view: ClusterView, at_us: Micros) -> Reading:
+    """Read the best source that the lab has."""
+    ops = view.ops
+    if ops is None and not view.has_user_nodes:
+        has_leader = any(not term.ended_us for term in view.leader_terms[-1:])
+        is_blocked = not (has_leader and view.story.has_quorum)
+        return Reading(at_us, Source.COMMITS, ok=view.totals.commit, is_blocked=is_blocked)
+    if ops is None or (view.is_application and not ops.invoked):
+        groups = view.traffic.requests.groups.values()
+        ended = sum(group.count for group in groups)
+        failed = sum(min(group.count, group.errors + group.losses) for group in groups)
+        return Reading(at_us, Source.APPLICATION, ok=ended - failed, failed=failed)
+    failed = ops.failed + ops.unknown
+    has_clients = ops.rate > 0 or view.has_user_nodes  # only the built-in workload reports its rate
+    return Reading(
+        at_us,
+        ok=ops.ok,
+        failed=failed,
+        unavailable_us=ops.unavailable_us,
+        pending=ops.invoked - ops.ok - failed if has_clients else 0,
+        latency_us=ops.p50_us or view.impact.meter.reading.latency_us,
+    )
+
+
+def measure(meter: Meter, reading: Reading, length_us: Micros, *, has_faults: bool) -> tuple[Meter, Harm]:
+    """Return the meter after `reading`, and the harm in the interval before it."""
+    ok = max(0, reading.ok - meter.reading.ok)
+    failed = max(0, reading.failed - meter.reading.failed)
+    baseline = meter.baseline
+    if not has_faults:
+        baseline = _update_baseline(baseline, ok, failed, reading.latency_us)
+
+    outage_us = advance_us = 0
+    if reading.source is Source.WORKLOAD:
+        outage_us, advance_us = _measure_outage(meter, reading, length_us)
+    elif not ok and (reading.is_blocked or baseline.busy_streak >= _STEADY_INTERVALS):
+        outage_us = length_us
+    harm = Harm(outage_us)
+
+    serving_us = max(0, length_us - outage_us)
+    expected = baseline.failed_share * (ok + failed)
+    if failed > expected + _NOISE_DEVIATIONS * sqrt(expected * (1 - baseline.failed_share)):
+        harm = replace(harm, failed=failed, failing_us=serving_us * failed // (ok + failed))
+    slow_from_us = max(_SLOW_FACTOR * baseline.latency_us, baseline.latency_us + _SLOW_MARGIN_US)
+    if serving_us and (ok or reading.pending) and reading.latency_us > slow_from_us:
+        harm = replace(harm, slow_us=serving_us, latency_us=reading.latency_us)
+    return Meter(reading, baseline, advance_us, was_serving=ok > 0), harm
+
+
+def _measure_outage(meter: Meter, reading: Reading, length_us: Micros) -> tuple[Micros, Micros]:
+    """Return a workload's outage in the interval, and the new advance."""
+    last = meter.reading
+    reported_us = max(0, reading.unavailable_us - last.unavailable_us)
+    outage_us = max(0, reported_us - meter.advance_us)
+    advance_us = max(0, meter.advance_us - reported_us)
+    is_serving = reading.ok > last.ok
+    # A few clients that each wait 400 ms leave gaps between their successes, which they report as unavailability.
+    latency_us = max(last.latency_us, reading.latency_us)
+    has_slow_responses = _GAP_LATENCY_MIN_US <= latency_us < _SLOW_MAX_US
+    if has_slow_responses and (is_serving or meter.was_serving) and outage_us <= length_us + latency_us:
+        return 0, advance_us
+    if not is_serving and last.pending > 0 and reading.pending > 0 and outage_us < length_us:
+        return length_us, advance_us + length_us - outage_us
+    if is_serving and meter.was_serving:
+        advance_us = 0  # the report of an outage is at most one interval late
+        if outage_us < _HICCUP_US and reading.failed == last.failed:
+            outage_us = 0
+    return outage_us, advance_us
+
+
+def _update_baseline(old: Baseline, ok: int, failed: int, latency_us: Micros) -> Baseline:
+    if not ok:
+        return replace(old, busy_streak=0)
+    intervals = min(old.intervals + 1, _BASELINE_INTERVALS)
+    return Baseline(
+        latency_us=old.latency_us + (latency_us - old.latency_us) // intervals,
+        failed_share=old.failed_share + (failed / (ok + failed) - old.failed_share) / intervals,
+        busy_streak=old.busy_streak + 1 if ok >= _STEADY_REQUESTS else 0,
+        intervals=intervals,
+    )
