@@ -48,6 +48,7 @@ from tui.shell.quitting import QuitHandler
 from tui.shell.screen import ModeScreen
 from tui.shell.store import Store
 from tui.shell.theming import ThemeManager
+from tui.shell.toasts import Toast
 from tui.shell.urgent_events import is_key_result, is_new_leader
 from tui.state import UiState
 from tui.terminal.clipboard import Clipboard
@@ -137,8 +138,7 @@ class FaultlineApp(App[None]):
         self._system_clipboard = Clipboard(self, options.state_dir, None if command == OSC52 else command)
         self._copying = CopyHandler(self, self._system_clipboard)
         self.lost = ""  # the error message, if the session ended unexpectedly
-        self._last_toast = ""
-        self._last_toast_ends_s = 0.0
+        self._toasts: tuple[Toast, ...] = ()
         self._theming = ThemeManager(self, theme, config, self._options.state_dir)
         self.set_terminal_background = self._theming.set_background
         self._theme_styles = ThemeStyles(self.current_theme)
@@ -200,10 +200,9 @@ class FaultlineApp(App[None]):
                     if not answer.ok:
                         self.show_toast(answer.message or f"{answer.command} was rejected", bad=True)
                     elif answer.undoable:
-                        # The story shows the command, and a longer toast would cover its effects.
-                        self.show_toast(
-                            "u to undo" if self.visible_panes("story") else f"{answer.command}   (u to undo)"
-                        )
+                        # These panes show the command, and a short toast leaves room for the status.
+                        is_shown = self.visible_panes("story") or self.visible_panes("faultlist")
+                        self.show_toast("u to undo" if is_shown else f"{answer.command}   (u to undo)")
                     elif answer.informative:
                         self.show_toast(answer.line)
         except FaultlineError as error:
@@ -260,6 +259,7 @@ class FaultlineApp(App[None]):
             if isinstance(screen, ModeScreen):
                 shown = view if screen.VIEW is None else self.store.mode_view(screen.VIEW)
                 controller = self.context.controller_of(self.modes.screen_owner(self._current_screen_name()))
+                screen.toasts = self._toasts if screen is self.screen else ()
                 screen.repaint(shown, ui, controller.position())
             elif isinstance(screen, Overlay):
                 screen.repaint(view, ui)
@@ -414,15 +414,24 @@ class FaultlineApp(App[None]):
         timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
         if has_audience:
             text = redact_paths(text)
-        now_s = time.monotonic()
-        if bad and text == self._last_toast and now_s < self._last_toast_ends_s:
+        toast = Toast(make_printable(text), is_error=bad)
+        if bad and toast in self._toasts[-1:]:
             return  # a repeated key would fill the screen with copies
-        self._last_toast = text
-        self._last_toast_ends_s = now_s + timeout
-        self.notify(make_printable(text), severity="error" if bad else "information", markup=False, timeout=timeout)
+        errors = [each for each in self._toasts if each.is_error and each != toast]  # a newer toast replaces any other
+        self._set_toasts([*errors, toast])
+        self.set_timer(timeout, partial(self._expire_toast, toast))
+        self.notify(toast.text, severity="error" if bad else "information", markup=False, timeout=timeout)
+
+    def _expire_toast(self, toast: Toast) -> None:
+        self._set_toasts([each for each in self._toasts if each is not toast])
+
+    def _set_toasts(self, toasts: Sequence[Toast]) -> None:
+        if tuple(toasts) != self._toasts and self._clock is not None:
+            self._clock.request()
+        self._toasts = tuple(toasts)
 
     def clear_notifications(self) -> None:
-        self._last_toast = ""
+        self._set_toasts(())
         super().clear_notifications()
 
     def open(self, name: str, *arguments: object) -> None:

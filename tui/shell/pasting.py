@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from cluster.text.phrases import format_count
 
-# At 80 columns, each message fits in one line of a toast. A second line would cover the prompt.
+# At 80 columns, each message fits in one line of a toast. A second line would move the prompt.
 SEVERAL_LINES = "Nothing pasted: paste one line at a time."
 NO_FIELD = "Nothing pasted: no text field is open."
 CUT_PASTE = "Nothing pasted: the text was cut off. Try again."

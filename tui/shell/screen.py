@@ -25,6 +25,7 @@ from cluster.telemetry.view import ClusterView
 from tui.shell.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.mode import View
 from tui.shell.painter import Painter, Pane
+from tui.shell.toasts import Toast, draw_toasts, share_status_row
 from tui.state import ModeView, Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.borders import fill_to_width
@@ -80,6 +81,8 @@ class ModeScreen(CompleteFrames):
         self._layout_key: tuple[object, ...] = ()
         self.single = False  # whether one pane is shown at a time
         self.replay = False
+        self.toasts: tuple[Toast, ...] = ()
+        self._toast_height = 0  # the height of the status row while it has toasts, or 0
 
     # ---- widgets ----------------------------------------------------------------------------------------------------
 
@@ -136,7 +139,7 @@ class ModeScreen(CompleteFrames):
         self.set_class(single, "-single", update=False)
         self.set_class(width >= WIDE_SIZE[0] and height >= WIDE_SIZE[1], "-wide", update=False)
         self.set_class(ui.mode == "REPLAY" and self.VIEW is None, "-replay", update=False)
-        self.app.set_class(ui.presenting, "-presents")  # on the app, so that toasts over dialogs clear the narration
+        self.app.set_class(ui.presenting, "-presents")
         self._find_widget("narrator").set_framed(ui.presenting)
         for pane in self.query(RowPane):
             pane.ascii_only = ui.ascii
@@ -169,6 +172,7 @@ class ModeScreen(CompleteFrames):
         if self.has_class("-tiny"):
             return self._find_widget("card").show(_too_small_rows(*self.size))
         self._fit_preview(ui)
+        self._fit_toasts(ui)
         self.place_panes(view, ui)
         changed = self._paint_bars(view, ui, position)
         focused = self.focused_pane(ui)
@@ -194,6 +198,21 @@ class ModeScreen(CompleteFrames):
             self._preview_lines = lines
             self._find_widget("narrator").styles.min_height = lines
             self.lay_out_now()
+
+    def _fit_toasts(self, ui: UiState) -> None:
+        """Give the status row the height of the toasts, even on a screen that hides it."""
+        height = len(draw_toasts(self.toasts, self.size.width))
+        if height and ui.prompt is not None:
+            height += 1  # the prompt's last row
+        if height == self._toast_height:
+            return
+        status = self._find_widget("status")
+        if height == 1 and not self._toast_height and status.display:  # the usual case needs no layout
+            return
+        self._toast_height = height
+        status.styles.min_height = height
+        status.styles.set_rule("display", "block" if height else None)
+        self.lay_out_now()
 
     def item_count(self, view: View) -> int:
         """Return the number of items, such as nodes, on which the pane sizes depend."""
@@ -228,15 +247,19 @@ class ModeScreen(CompleteFrames):
             changed += bar.show(self.bar_rows(selector, view, ui, bar.content_width, bar.content_height))
         narrator = self._find_widget("narrator")
         status = self._find_widget("status")
+        toast_rows = draw_toasts(self.toasts, self.size.width)
         if ui.prompt is not None:
             rows = prompt_rows(ui.prompt, narrator.content_width, narrator.content_height + 1)
             rows += [()] * (narrator.content_height + 1 - len(rows))
-            changed += narrator.show(rows[:-1]) + status.show(rows[-1:])
+            changed += narrator.show(rows[:-1]) + status.show(rows[-1:] + toast_rows)
         else:
             width, height = narrator.content_width, narrator.content_height
             rows = self.bar_rows(self.NARRATION_BAR_ID, view, ui, width, height)
             changed += narrator.show(_shade(rows, width, height) if self.SHADES_NARRATION else rows)
-            changed += status.show(self._status_bar_rows(view, ui, position, status.content_width))
+            rows = self._status_bar_rows(view, ui, position, status.content_width)
+            if toast_rows:
+                rows = share_status_row(rows, toast_rows, status.content_width)
+            changed += status.show(rows)
         keys = self._find_widget("keys")
         changed += keys.show(key_rows(self._painter.modes, ui, keys.content_width))
         if position is not None:

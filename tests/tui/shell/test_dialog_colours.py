@@ -50,11 +50,14 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
 async def test_toasts_and_dialogs_have_enough_contrast(theme: str) -> None:
     async with dashboard(ui_state(marked_nodes=("n1", "n2", "n3"))) as (app, _, pilot):
         app.theme = theme
-        app.show_toast("a word")
         app.show_toast("a bad word", bad=True)
+        app.show_toast("a word")
         await painted(pilot)
         below = contrasts(app)
         assert min(below["a word"], below["a bad word"]) >= 4.5
+        app.clear_notifications()
+        await painted(pilot)
+        below = contrasts(app)
         for key, expected in (("q", "q  Quit"), ("x", "y  Confirm"), ("T", theme)):
             await pilot.press(key)
             await painted(pilot)
@@ -66,6 +69,10 @@ async def test_toasts_and_dialogs_have_enough_contrast(theme: str) -> None:
             }
             assert expected in over
             assert {text: found for text, found in over.items() if found < 4.5} == {}
+            app.show_toast("over a dialog", bad=True)
+            await painted(pilot)
+            assert contrasts(app)["over a dialog"] >= 4.5
+            app.clear_notifications()
             await pilot.press("escape")
             await painted(pilot)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from textual.widgets._toast import Toast
 
 from tests.marks import exhaustive_except
 from tests.tui import sample_views as views
@@ -44,20 +43,6 @@ async def test_toasts_for_an_audience_last_longer_and_omit_directories(size: tup
         await pilot.press("B")
         app.show_toast("the text is in /home/ada/copied.txt")
         await painted(pilot)
-        (shown,) = app.screen.query(Toast)
-        assert shown.region.bottom <= app.screen.query_one("#narrator").region.y, "the sentence stays readable"
+        assert text_of(app, "status").rstrip().endswith(" the text is in copied.txt")
         (toast,) = app._notifications
         assert (toast.message, toast.timeout) == ("the text is in copied.txt", 8.0)
-
-
-async def test_the_second_of_two_toasts_is_not_pushed_out_by_the_first() -> None:
-    async with dashboard(size=(80, 24)) as (app, _, pilot):
-        for length in range(48, 60):
-            app.show_toast("x" * length)
-            app.show_toast("trace/w2 is kept as evidence")
-            await painted(pilot)
-            above = app.screen.query_one("#narrator").region.y
-            first, second = app.screen.query(Toast)
-            assert max(first.region.bottom, second.region.bottom) <= above, length
-            app.clear_notifications()
-            await painted(pilot)
