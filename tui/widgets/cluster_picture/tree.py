@@ -2,7 +2,7 @@
 
 origin     hop 1      hop 2
 n1 ────┬─▶ n4 ────┬─▶ n9
-       └─▶ n7     └─▶ n2 n5     if the rows run out, nodes that pass nothing on share their sender's arrow
+       └─▶ n7     └─▶ n2&n5     if the rows run out, nodes that pass nothing on share their sender's arrow
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from cluster.commands.roster import Pair
 from cluster.core.types import NodeId
 from tui.widgets.cluster_picture.layout import Box
 from tui.widgets.cluster_picture.stage import Stage, trace_path
+from tui.widgets.drawing.canvas import Canvas
 
 _ARROW_WIDTH = 3  # a piece of line, the fork and the arrowhead
 _BORDERED_HEIGHT = 3
@@ -64,6 +65,15 @@ def fit_tree(deliveries: tuple[Pair, ...], tile_width: int, area: Box, shuffles:
             places = {node: (lefts[hops[node]], row) for node, row in rows.items()}
             return _build_stage(deliveries, places, tile_width, pitch, area.rows), lefts
     return None
+
+
+def join_siblings(canvas: Canvas, boxes: Sequence[Box]) -> None:
+    """Put `&` between the tiles that share an arrow. Otherwise, the left one would seem to have told the right one."""
+    ends = {(box.columns.stop, box.rows.start) for box in boxes}
+    for box in boxes:
+        gap = (box.columns.start - 1, box.rows.start)
+        if gap in ends:
+            canvas.put_cell(gap, "&", "text")
 
 
 def _list_orders(deliveries: Sequence[Pair], shuffles: int) -> list[Sequence[Pair]]:

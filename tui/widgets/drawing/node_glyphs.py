@@ -11,6 +11,7 @@ from __future__ import annotations
 from cluster.core.types import NodeId
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import current_leader
+from cluster.telemetry.roster import current_members
 from cluster.telemetry.view import ClusterView, NodeView
 
 # Maps a display state to (glyph, ASCII glyph, letter).
@@ -33,7 +34,12 @@ def display_states(view: ClusterView) -> dict[NodeId, str]:
     """Return the display state of every node. The process state takes precedence over the role that it reported."""
     leader = current_leader(view)
     term = leader.term if leader is not None else None
-    return {name: _display_state(node, term) for name, node in view.nodes.items()}
+    states = {name: _display_state(node, term) for name, node in view.nodes.items()}
+    for name, node in view.nodes.items():
+        # In a simulation, a node outside Raft never reports a state.
+        if node.state is None and node.process == "up" and name not in current_members(view):
+            states[name] = "observer"
+    return states
 
 
 def _display_state(node: NodeView, leading_term: int | None) -> str:

@@ -54,6 +54,7 @@ class NodeLog(NamedTuple):
     details: Mapping[str, str] = {}
     is_selected: bool = False
     is_marked: bool = False
+    is_pre_candidate: bool = False
 
 
 class Side(NamedTuple):

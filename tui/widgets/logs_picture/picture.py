@@ -127,6 +127,8 @@ class _Picture:
         is_uniform = all(each.state == node.state for each in bundle)
         state = node.state if is_uniform else "follower"
         role = _ROLES.get(state, state) if is_uniform else "running"
+        if role == "candidate" and all(each.is_pre_candidate for each in bundle):
+            role = "pre-cand."
         spans = [
             ("▸", "cursor") if node.is_selected else ("•" if node.is_marked else " ", "marked"),
             (f"{node_glyph(state, self._ascii)} ", state),

@@ -58,6 +58,7 @@ def describe_logs(view: ClusterView) -> dict[NodeId, NodeLog]:
             or explain_disk_problem(view, node.node),
             replaced=_describe_replaced(view, node, logs.get(node.node)),
             details=_list_details(view, node.state) if view.has_user_nodes and node.state else {},
+            is_pre_candidate=node.state is not None and node.state.role == "precandidate",
         )
         for node in nodes
     }

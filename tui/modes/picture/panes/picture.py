@@ -31,7 +31,7 @@ from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, CARD_WIDTH_FULL,
 from tui.widgets.cluster_picture.messages import DrawnMessage, Traffic
 from tui.widgets.cluster_picture.picture import draw_wall
 from tui.widgets.cluster_picture.stage import Stage, arrange_cards, arrange_tiles, count_lanes, count_tile_rows
-from tui.widgets.cluster_picture.tree import arrange_tree
+from tui.widgets.cluster_picture.tree import arrange_tree, join_siblings
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import ASCII_TRANSLATION, count, fit
 
@@ -201,6 +201,7 @@ class Drawing:
             self.canvas.put(x - 1, area.rows[tile_rows], f" hop {hop} " if hop else " start ", "heading")
         for node in tree.boxes.keys() & reached:
             draw_tile(self.canvas, self._nodes[node], tree.boxes[node])
+        join_siblings(self.canvas, [box for node, box in tree.boxes.items() if node in reached])
         self._draw_traffic(tree, is_crowded=True)
         if hidden := len(self._nodes.keys() - tiles.boxes.keys() - (tree.boxes.keys() & reached)):
             return f"{count(hidden, 'node')} not drawn"

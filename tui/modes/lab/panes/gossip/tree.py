@@ -22,7 +22,7 @@ from tui.widgets.cluster_picture.messages import Traffic
 from tui.widgets.cluster_picture.picture import WALL_TEXT, draw_wall
 from tui.widgets.cluster_picture.scene import Label, Link, Node, Stroke
 from tui.widgets.cluster_picture.stage import Stage
-from tui.widgets.cluster_picture.tree import count_hops, fit_first_deliveries, fit_tree
+from tui.widgets.cluster_picture.tree import count_hops, fit_first_deliveries, fit_tree, join_siblings
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import duration
 
@@ -136,6 +136,7 @@ def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selected: NodeId, a
     shown = [tile for tile in tiles if tile.key in stage.boxes]
     for tile in shown:
         _draw_tile(canvas, tile, stage.boxes[tile.key], has_glyph=tile_width >= label_width, selected=selected)
+    join_siblings(canvas, list(stage.boxes.values()))
     links = [
         Link(tile.parent, tile.key, "good", Stroke.DASHED if tile.sender == UNKNOWN_SENDER else Stroke.HEAVY)
         for tile in shown[1:]

@@ -74,7 +74,7 @@ class LabSceneBuilder(SceneBuilder):
     def name_role(self, node: NodeId) -> tuple[str, ...]:
         state = self.view.nodes[node].state
         if self.overview.states[node] == "candidate" and state and state.role == "precandidate":
-            return ("pre-candidate", "pre-cand.", "cand.")
+            return ("pre-candidate", "pre-cand.", "pre")
         return super().name_role(node)
 
     def find_election_timer(self, node: NodeId) -> float | None:
