@@ -87,7 +87,7 @@ def test_every_frame_has_closed_borders(tmp_path: Path, columns: int, lines: int
             ("2", "RAFT", "SUSPECTED BY"),
             ("3", "MEMBERSHIP", "RAFT"),
             ("6", "FAULTS", "MEMBERSHIP"),
-            ("1", "SUSPECTED BY", "JOURNAL"),
+            ("1", "SUSPECTED BY", "what followed"),
         ):
             terminal.type(key)
             terminal.wait_for(word, gone)

@@ -177,6 +177,8 @@ async def test_digit_opens_its_screen(digit: str, panes: set[str], size: tuple[i
     async with dashboard(size=size) as (app, _, pilot):
         await pilot.press(digit)
         await painted(pilot)
+        if size == (100, 30):
+            panes = panes - {"journal"}  # it is behind tab
         assert visible(app) == panes
         assert all(app.screen.query_one(f"#{pane}", RowPane).content_height >= 3 for pane in panes)
         await pilot.press("1")

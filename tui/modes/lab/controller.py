@@ -37,6 +37,7 @@ from tui.modes.lab.overview import list_rumours
 from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.detector.window import keep_episode_reports
 from tui.modes.lab.panes.fault_preview import build_partition_command, preview_command, target_nodes
+from tui.modes.lab.panes.fault_selection import find_fault_node, is_timeline_focused, list_faults, selected_fault_id
 from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
 from tui.modes.lab.panes.live.scene_builder import SceneBuilder, group_by_side
@@ -68,8 +69,7 @@ if TYPE_CHECKING:
 
 # The panes that list the event log.
 LOG_PANES = frozenset({"story", "events", "journal"})
-# The screens on which scrolling always moves the event log, whichever pane has the focus.
-LOG_SCREENS = frozenset({"live", "faults"})
+_FAULT_ROW = re.compile(r".#(\d+) ")
 PLAYBACK_PERIOD_S = 0.25
 DEBUGGER_QUERY_HINT = "Press W to ask why. To type a question, press 4 to open the timeline, then type :why."
 MENU_HINT = "Press a key to choose a fault, then edit its command (esc to cancel)."
@@ -176,9 +176,11 @@ class LabController(Controller):
         ui = self._store.ui
         if self.playback is not None and not ui.follow and self._dashboard.focused_pane() in LOG_PANES:
             self.playback.seek_to_line(ui.mode_state(LabState).selected_group_id[0])
-        else:
-            self._node_selected_us = self._store.view.latest_event_us
-            self._dashboard.open("inspect")
+            return
+        if is_timeline_focused(ui) and (node := find_fault_node(self._store.view, ui)):
+            self._store.dispatch(r.StateChanged(replace(self._state, selected_node=node)))
+        self._node_selected_us = self._store.view.latest_event_us
+        self._dashboard.open("inspect")
 
     def _run_operator_action(self, action: Action) -> None:
         """Run a key action that changes the cluster: send its command, or open the prompt that builds the command."""
@@ -201,8 +203,8 @@ class LabController(Controller):
                     self.validate_and_send(self._last_command)
                 else:
                     self._dashboard.show_toast("no previous command to repeat", bad=True)
-            case "heal" if ui.screen == "faults" and self._fault_ids_in_order():
-                self.validate_and_send(f"heal {self._selected_fault_id()}")
+            case "heal" if self._fault_ids_in_order():
+                self._heal_selected_fault()
             case "command":
                 self._command_line.open()
             case "tune" if view.tuning is not None:
@@ -229,12 +231,8 @@ class LabController(Controller):
         elif self._dashboard.focused_pane() in LOG_PANES:
             self._move_log_selection(by)
         elif fault_ids:
-            index = fault_ids.index(self._selected_fault_id()) + by
-            self._store.dispatch(
-                r.StateChanged(
-                    replace(self._state, selected_fault_id=fault_ids[min(max(0, index), len(fault_ids) - 1)])
-                )
-            )
+            index = fault_ids.index(selected_fault_id(self._store.view, self._store.ui)) + by
+            self._select_fault(fault_ids[min(max(0, index), len(fault_ids) - 1)])
         else:
             self.switch_overlay_item(by)
 
@@ -261,18 +259,31 @@ class LabController(Controller):
 
     def scroll_up(self, lines: int) -> None:
         """Scroll back by `lines`, or forward if `lines` is negative."""
-        if self._dashboard.focused_pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
+        if self._dashboard.focused_pane() in LOG_PANES or self._store.ui.screen == "live":
             self._move_log_selection(-lines)
+        elif self._fault_ids_in_order():
+            self.move_selection(-lines)
         else:
             self._store.dispatch(r.Scrolled(lines))
+
+    def jump_to_newest(self) -> None:
+        super().jump_to_newest()
+        self._select_fault(0)
 
     def _move_log_selection(self, offset: int) -> None:
         ui = self._store.ui
         self._store.dispatch(LogGroupSelected(group_id_after_move(filtered_groups(self._store.view, ui), ui, offset)))
 
-    def _selected_fault_id(self) -> int:
-        fault_ids = self._fault_ids_in_order()
-        return self._state.selected_fault_id if self._state.selected_fault_id in fault_ids else fault_ids[0]
+    def _select_fault(self, fault_id: int) -> None:
+        self._store.dispatch(r.StateChanged(replace(self._state, selected_fault_id=fault_id)))
+
+    def _heal_selected_fault(self) -> None:
+        fault_id = selected_fault_id(self._store.view, self._store.ui)
+        if fault_id in self._store.view.faults:
+            self.validate_and_send(f"heal {fault_id}")
+            self._select_fault(0)  # so that the next press heals the next active fault
+        else:
+            self._dashboard.show_toast(f"#{fault_id} has ended: select an active fault, or press H", bad=True)
 
     def _cycle_order(self) -> None:
         self._store.dispatch(OptionCycled("order"))
@@ -284,9 +295,8 @@ class LabController(Controller):
         return tuple(nodes_in_display_order(self._store.view, self._store.ui))
 
     def _fault_ids_in_order(self) -> tuple[int, ...]:
-        """Return the IDs of the active faults, newest first, or () if the fault list does not have the focus."""
-        is_focused = self._store.ui.screen == "faults" and self._store.ui.pane == 1
-        return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
+        """Return the IDs of the faults, oldest first, or () if their timeline does not have the focus."""
+        return tuple(list_faults(self._store.view)) if is_timeline_focused(self._store.ui) else ()
 
     def switch_overlay_item(self, by: int) -> None:
         """Select the next or previous node, which the inspector then shows."""
@@ -297,7 +307,7 @@ class LabController(Controller):
         self._store.dispatch(CursorMoved(by, nodes))
 
     def handle_escape(self) -> bool:
-        """Clear the marks, or else return to the cluster picture. Return whether the key was handled."""
+        """Clear the marks, or else return to the cluster picture or the newest fault. Return whether it did."""
         ui = self._store.ui
         # Escape first exits zoom and clears the filter. The shell handles both.
         if ui.zoom or ui.filter:
@@ -306,12 +316,16 @@ class LabController(Controller):
             self._store.dispatch(r.StateChanged(replace(self._state, marked_nodes=())))
         elif ui.screen == "live" and ui.pane != 1 and ui.follow and not ui.scroll:
             self._store.set_ui_fields(pane=1)
+        elif is_timeline_focused(ui) and self._state.selected_fault_id:
+            self._select_fault(0)
         else:
             return False
         return True
 
     def click(self, click: Click) -> None:
-        """Select the card, the φ cell or the node nearest to the click, and inspect the node after a double click."""
+        """Select the fault, card, φ cell or node nearest to the click, and inspect the node after a double click."""
+        if click.pane == "faultlist" and (found := _FAULT_ROW.match(click.text)):
+            self._select_fault(int(found[1]))
         if node := self._find_card(click) or find_nearest_node(click.text, click.column, self._store.view.nodes):
             self._node_selected_us = self._store.view.latest_event_us
             if click.pane == "phipicture":

@@ -6,7 +6,7 @@ from cluster.commands import display_command
 from cluster.telemetry.log_lines import display_tag
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import inspector
-from tui.modes.lab.panes.faults import fault_list
+from tui.modes.lab.panes.fault_selection import find_selected_fault
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
@@ -21,8 +21,8 @@ def format_selected_row(pane: str, view: ClusterView, ui: UiState) -> str:
             lines = filtered_groups(view, ui)
             return _format_event(lines[selected_index(lines, ui)], view) if lines else ""
         case "faultlist":
-            fault = view.faults.get(fault_list.selected_fault_id(view, ui))
-            return display_command(fault.fault.text) if fault is not None else ""
+            fault = find_selected_fault(view, ui)
+            return display_command(fault.start.text) if fault is not None else ""
     return text_of(inspector.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
 
 

@@ -38,6 +38,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
 )
 # The keys that matter more on the Gossip screen.
 _GOSSIP_PRIORITIES = {"rumour": 1, "detector": 2, "tune": 3}
+_FAULTS_PRIORITIES = {"heal": 1, "rumour": 6, "menu": 4, "inspect": 3}
 _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 2, "isolate": 6, "degrade": 2, "restart": 7},
     {"tune": 1, "undo": 3, "heal-all": 2, "freeze": 4},
@@ -53,10 +54,19 @@ def build_footer(ui: UiState) -> Footer:
     groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
     if ui.screen == "gossip":
         groups = tuple({name: _GOSSIP_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)
-    return Footer(
+    footer = Footer(
         groups,
         hidden,
         {"detector": ("Phi chart",), "heal-all": ("Heal all", "Heal")},
         always_separated=True,
         disabled=ui.mode_state(LabState).unusable_actions,
     )
+    return adapt_to_faults_screen(footer, ui)
+
+
+def adapt_to_faults_screen(footer: Footer, ui: UiState) -> Footer:
+    """On the Faults screen, always list `h`, and do not shorten the label of `H` to the same word."""
+    if ui.screen != "faults":
+        return footer
+    groups = [{name: _FAULTS_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in footer.groups]
+    return footer._replace(groups=groups, labels={**footer.labels, "heal-all": ("Heal all",)})

@@ -11,6 +11,7 @@ from cluster.telemetry.quorum import is_running, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.advice import advise
 from tui.modes.lab.panes.fault_preview import target_nodes
+from tui.modes.lab.panes.fault_selection import is_timeline_focused, selected_fault_id
 from tui.modes.lab.state import LabState
 from tui.shell.action import Action
 from tui.state import UiState
@@ -52,14 +53,17 @@ def find_unusable_actions(view: ClusterView, ui: UiState) -> frozenset[str]:
     targets = target_nodes(view, ui)
     are_targets_down = all(view.nodes[node].process == "down" for node in targets)
     is_running_voter = len(targets) == 1 and targets[0] in voters_of(view) and is_running(view.nodes[targets[0]])
-    heals_selected_fault = ui.screen == "faults" and ui.pane == 1
+    if is_timeline_focused(ui):
+        can_heal = selected_fault_id(view, ui) in view.faults
+    else:
+        can_heal = any({*targets} & {*active.fault.targets} for active in view.faults.values())
     is_usable = {
         "create-partition": len(targets) < len(view.nodes) if state.marked_nodes else len(voters_of(view)) >= 3,
         "isolate": len(view.nodes) > 1,
         "pause": not are_targets_down,
         "crash": not are_targets_down,
         "restart": bool(restart_targets(view, ui)),
-        "heal": any(heals_selected_fault or {*targets} & {*active.fault.targets} for active in view.faults.values()),
+        "heal": can_heal,
         "undo": bool(state.undo_description),
         "transfer": is_running_voter and not view.frozen,
         "rumour": any(map(is_running, view.nodes.values())) and not view.frozen,

@@ -19,6 +19,14 @@ def fault_symbols(lab: LabKind) -> list[Symbol]:
     return [*symbols.values(), Symbol("#2", "key", "fault number, as in :heal 2")]
 
 
+FAULT_TIMELINE_SYMBOLS = [
+    Symbol("━▶", "text", "a fault is in place; it is still active", "=>"),
+    Symbol("▒", "warn", "requests failed or were slow; in the leader row, no leader", "%"),
+    Symbol("█", "bad", "outage: no request succeeded", "#"),
+    Symbol("┄", "dim", "a schedule that starts other faults", "-"),
+    Symbol("◀", "dim", "the fault is outside the time axis", "<"),
+    Symbol("shared", "text", "other faults were in place during the same harm"),
+]
 _LAG_MEANINGS = {
     lag_table.OLD_KEYS: "observer has outdated data",
     lag_table.OLD_GENERATION: "observer has not seen a restart",
@@ -97,6 +105,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol("━┳┣▶", "good", "who told whom, and how long after the start", "-++>"),
             Symbol("╌╌▶", "dim", "path unknown: a node's report is missing", "..>"),
             Symbol("(n2)", "dim", "passed the rumor on, and then lost it"),
+            Symbol("&", "text", "both nodes got the rumor from the same sender"),
             Symbol("╌╌✗", "bad", "gossip that the partition stops", "..X"),
             Symbol("┏┛┃┓┗ ┄", "good", "nodes that have the rumor; the number expected without faults", "++|++ ."),
             Symbol("╱╱", "axis", "omitted time", "//"),
@@ -132,6 +141,7 @@ LEGENDS: dict[str, Legend] = {
         "Cluster": _CLUSTER_SYMBOLS,
     },
     "faults": {
+        "Timeline": FAULT_TIMELINE_SYMBOLS,
         "Faults": fault_symbols(LabKind.BUILT_IN),
         _NODES_HEADING: _NODE_SYMBOLS,
         "Cluster": _CLUSTER_SYMBOLS,

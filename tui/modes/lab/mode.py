@@ -39,7 +39,8 @@ class LabMode(Mode["LabController"]):
         "phipicture": "tui.modes.lab.panes.detector.picture",
         "events": "tui.modes.lab.panes.events",
         "story": "tui.modes.lab.panes.story",
-        "faultlist": "tui.modes.lab.panes.faults.fault_list",
+        "faultlist": "tui.modes.lab.panes.faults.timeline",
+        "faultnarrator": "tui.modes.lab.panes.faults.narration",
         "journal": "tui.modes.lab.panes.faults.journal",
         "gossipnarrator": "tui.modes.lab.panes.gossip.description",
         "lag": "tui.modes.lab.panes.gossip.lag",
@@ -54,7 +55,7 @@ class LabMode(Mode["LabController"]):
         "raft_logs": "tui.modes.lab.panes.raft.logs",
         "raftnarrator": "tui.modes.lab.panes.raft.narration",
         "progress": "tui.modes.lab.panes.raft.progress",
-        "leaders": "tui.modes.lab.panes.raft.leader_timeline",
+        "leaders": "tui.modes.lab.panes.leader_timeline",
         "title": "tui.modes.lab.panes.title",
         "why": "tui.modes.lab.panes.why",
     }

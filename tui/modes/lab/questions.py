@@ -70,7 +70,7 @@ class Question(NamedTuple):
 
 
 def ask_about_selection(view: ClusterView, ui: UiState, pane: str, node_selected_us: Micros) -> Question | None:
-    """Return the question about the selected event, φ cell, rumor or node, or None if nothing is selected.
+    """Return the question about the selected event, φ cell, rumor, fault or node, or None if nothing is selected.
 
     Some node is always selected, so the node counts only if the user selected it, at `node_selected_us`, after the
     latest notable event.
@@ -85,6 +85,10 @@ def ask_about_selection(view: ClusterView, ui: UiState, pane: str, node_selected
         return _ask_about_pair(view, pair)
     if ui.screen == "gossip" and 0 < state.rumour_index < len(view.rumours):
         return _ask_about_rumour(view, view.rumours[-1 - state.rumour_index].began_us)
+    if pane == "faultlist" and state.selected_fault_id:
+        for episode in _split_into_episodes(view.log):
+            if episode and episode[0].fault == state.selected_fault_id:
+                return next(iter(_ask_about_episode(view, episode, ui.screen)), None)
     latest = _split_into_episodes(view.log)[-1]
     if state.selected_node in view.nodes and node_selected_us > max((line.at_us for line in latest), default=0):
         return _ask_about_node(view, state.selected_node, latest)

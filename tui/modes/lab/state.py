@@ -35,7 +35,7 @@ class LabState(ModeState, frozen=True):
         shows_messages: Whether the moving picture replaces the maximized cluster picture.
         selected_group_id: The selected entry of the event log. It is ignored while the log follows new events.
         rumour_index: The selected rumour, where 0 is the newest.
-        selected_fault_id: 0 selects the newest fault.
+        selected_fault_id: 0 follows the newest fault.
         observer_node: The failure detector chart plots this node's suspicion level (φ) for `selected_node`.
             If it is "", the chart chooses both nodes automatically.
         chart_span_index: An index in `CHART_SPANS_S`.

@@ -7,8 +7,8 @@ from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.view import SuspicionCause
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
+from tui.modes.lab.legend import FAULT_TIMELINE_SYMBOLS, PICTURE_SYMBOLS, REPLAY_SYMBOLS, fault_symbols
 from tui.modes.lab.legend import LEGENDS as LAB_LEGENDS
-from tui.modes.lab.legend import PICTURE_SYMBOLS, REPLAY_SYMBOLS, fault_symbols
 from tui.modes.lab.panes.live.phi import CELL_BY_CAUSE, MARK_BY_STATE
 from tui.modes.own.panes.spread import CELL_GLYPHS
 from tui.modes.own.view import UNRESPONSIVE_GLYPH
@@ -148,7 +148,7 @@ TIMELINE_LEGEND: Legend = {
 
 def legend(ui: UiState, kind: LabKind) -> Legend:
     if ui.screen == "faults":
-        sections: Legend = {"Faults": fault_symbols(kind)}
+        sections: Legend = {"Timeline": FAULT_TIMELINE_SYMBOLS, "Faults": fault_symbols(kind)}
     else:
         sections = _PROTOCOL_LEGENDS.get(ui.screen) or {
             **_LIVE_LEGENDS[kind],

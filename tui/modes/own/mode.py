@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, ClassVar
 from cluster.commands.dialect import LabKind
 from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_VERBS
 from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.lab.footer import adapt_to_faults_screen
 from tui.modes.lab.keys import COMMON_KEYS
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
@@ -44,7 +45,8 @@ class UserNodeMode(LabMode):
     animated_panes = frozenset({"leaders"})
     matrix_panes = frozenset({"topology", "links", "phi"})
     panes = {
-        **{name: LabMode.panes[name] for name in ("title", "story", "events", "faultlist", "journal", "leaders")},
+        **{name: LabMode.panes[name] for name in ("title", "story", "events", "leaders")},
+        **{name: LabMode.panes[name] for name in ("faultlist", "faultnarrator", "journal")},
         "checker": "tui.modes.own.panes.checker",
         "inspector": "tui.modes.own.panes.inspector",
         "links": "tui.modes.own.panes.links",
@@ -68,7 +70,7 @@ class UserNodeMode(LabMode):
         return UserNodeController(context)
 
     def footer(self, ui: UiState) -> Footer:
-        return keys.footer(ui, self.kind)
+        return adapt_to_faults_screen(keys.footer(ui, self.kind), ui)
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import legend

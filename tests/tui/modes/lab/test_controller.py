@@ -324,7 +324,7 @@ def test_on_the_list_of_faults_the_arrows_choose_one_and_h_heals_it() -> None:
     bench.store.apply_events(
         (*cut(ZERO, 1, ("n1",), ("n2", "n3", "n4", "n5")), *cut(ZERO, 2, ("n2",), ("n1", "n3", "n4", "n5")))
     )
-    assert bench.press("h", "down", "h", "down", "h").sent == ["heal 2", "heal 1", "heal 1"]
+    assert bench.press("h", "up", "h", "up", "up", "h").sent == ["heal 2", "heal 1", "heal 1"]
 
 
 def test_k_once_more_closes_the_disk_menu_and_goes_up() -> None:

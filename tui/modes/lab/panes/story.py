@@ -104,6 +104,20 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return cache[0][1]
 
 
+def draw_entries(view: ClusterView, entries: Sequence[Entry], width: int, height: int) -> list[Row]:
+    """Draw all of these actions with as many effects as fit. The earlier actions get spare rows first."""
+    forms = []
+    for entry in entries:
+        block = _Block(_build_heading(view, entry), tuple(_get_lines(view, entry)))
+        forms.append(_draw_forms(block, width))
+    chosen = [each[_ESSENTIAL] for each in forms]
+    for index, each in enumerate(forms):
+        for form in each:
+            if sum(map(len, chosen)) - len(chosen[index]) + len(form) <= height:
+                chosen[index] = form
+    return [row for form in chosen for row in form]
+
+
 def title_suffix(view: ClusterView, max_width: int) -> Row:
     """Return the hint for the pane's title, after a badge if the machine has stalled recently."""
     hint: Row = ((f"  {HINT}", "dim"),)
@@ -131,14 +145,9 @@ def _get_lines_by_entry(lab: LabOpened | None) -> dict[EntryId, tuple[Entry, lis
 def _build_blocks(view: ClusterView) -> Iterator[_Block]:
     entries = view.story.entries
     elected_us = view.leader_terms[-1].began_us if view.leader_terms else None
-    known = _get_lines_by_entry(view.lab)
-    for evicted in sorted(known.keys() - {entry.id for entry in entries}):
-        del known[evicted]
     evicted_counts = {before: after - before - 1 for before, after in pairwise(sorted(entry.id for entry in entries))}
     for entry in entries:
-        if entry.id not in known or known[entry.id][0] is not entry:
-            known[entry.id] = (entry, _build_lines(view, entry))
-        lines = known[entry.id][1]
+        lines = _get_lines(view, entry)
         has_election = any(each.kind is EffectKind.ELECTED and each.at_us == elected_us for each in entry.effects)
         if entry.kind is ActionKind.NONE:
             is_important = has_election or has_effect(entry, EffectKind.VIOLATED)
@@ -146,17 +155,31 @@ def _build_blocks(view: ClusterView) -> Iterator[_Block]:
                 _Block(line, is_action=False, is_pinned=is_important and line.rank == _ESSENTIAL) for line in lines
             )
             continue
-        is_fault = entry.kind is ActionKind.FAULT
-        style = "paused+bold" if is_fault and entry.verb == "pause" else _ACTION_STYLES.get(entry.kind, "heading")
-        wordings = tuple(describe_action(view, entry, limit) for limit in _NAME_LIMITS[:2])
-        keywords = " ".join([entry.kind, *(f"#{fault}" for fault in entry.faults)])
         yield _Block(
-            _Line(_format_time(view, entry.at_us), wordings, "", style, keywords=keywords),
+            _build_heading(view, entry),
             tuple(lines),
-            is_active=is_fault and entry.faults[0] in view.faults,
+            is_active=entry.kind is ActionKind.FAULT and entry.faults[0] in view.faults,
             is_pinned=has_election and entry.kind is not ActionKind.START,
             evicted_count=evicted_counts.get(entry.id, 0),
         )
+
+
+def _get_lines(view: ClusterView, entry: Entry) -> list[_Line]:
+    known = _get_lines_by_entry(view.lab)
+    if entry.id not in known:
+        for evicted in sorted(known.keys() - {each.id for each in view.story.entries}):
+            del known[evicted]
+    if entry.id not in known or known[entry.id][0] is not entry:
+        known[entry.id] = (entry, _build_lines(view, entry))
+    return known[entry.id][1]
+
+
+def _build_heading(view: ClusterView, entry: Entry) -> _Line:
+    is_pause = entry.kind is ActionKind.FAULT and entry.verb == "pause"
+    style = "paused+bold" if is_pause else _ACTION_STYLES.get(entry.kind, "heading")
+    wordings = tuple(describe_action(view, entry, limit) for limit in _NAME_LIMITS[:2])
+    keywords = " ".join([entry.kind, *(f"#{fault}" for fault in entry.faults)])
+    return _Line(_format_time(view, entry.at_us), wordings, "", style, keywords=keywords)
 
 
 def _format_time(view: ClusterView, at_us: Micros) -> str:

@@ -67,7 +67,12 @@ PARAMETERS: list[click.Parameter] = [
 SCREEN_NAMES_BY_KEY = {"1": "live", "2": "raft", "3": "gossip", "6": "faults"}
 # A heading near the bottom of each screen. Once it is visible, most of the screen has been drawn. On the Live
 # screen, the size of the terminal decides which one there is.
-SCREEN_HEADINGS_BY_KEY = {"1": "METRICS|PHI SUSPICION|tab tables", "2": "LEADERS", "3": "MEMBERSHIP", "6": "JOURNAL"}
+SCREEN_HEADINGS_BY_KEY = {
+    "1": "METRICS|PHI SUSPICION|tab tables",
+    "2": "LEADERS",
+    "3": "MEMBERSHIP",
+    "6": "JOURNAL|successful requests",
+}
 _COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s", "frames_per_s": "frames/s"}
 PICTURE_LABEL = "1 moving picture"
 _PICTURE_TIME_ROW = 3

@@ -48,10 +48,11 @@ def test_no_node_looks_silent_or_paused_after_resume(view: ClusterView) -> None:
 
 
 def list_measurements(view):
-    """Return the durations and round counts of each pane. The logs and the timeline's axis are in wall-clock time."""
+    """Return the durations and round counts of each pane. The logs and the timelines' axes are in wall-clock time."""
     panes = shown(view)
     del panes["events"], panes["journal"]
     panes["leaders"] = panes["leaders"][2:]
+    panes["faultlist"] = [[(text.replace("█", ""), style) for text, style in row] for row in panes["faultlist"]]
     return {
         pane: re.findall(r"[\d.]+ (?:ms|s|min|rounds?)\b|round \d+|\d+m ?\d+s|█+", "\n".join(lines(rows)))
         for pane, rows in panes.items()

@@ -1,1 +1,1 @@
-"""The panes of the Faults screen: the fault list and the journal."""
+"""The panes of the Faults screen: the timeline with the selected fault, its sentence, and the journal."""

@@ -1,1 +1,1 @@
-"""The panes of the Raft screen: logs, leader terms and replication progress."""
+"""The panes of the Raft screen: logs and replication progress."""

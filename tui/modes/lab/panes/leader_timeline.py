@@ -44,7 +44,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.lab is None:
         return fit([[("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
     gaps = find_leaderless_periods(view)
-    lines: list[list[Span]] = [_render_timeline(view, gaps, width, ascii=ui.ascii)]
+    lines: list[list[Span]] = [_render_timeline(view, width, ascii=ui.ascii)]
     if height >= 2:
         lines.append(_render_faults(view, width))
     if height >= 3:
@@ -92,11 +92,14 @@ def _visible_duration_us(view: ClusterView) -> Micros:
     return max(SECOND_US, min(stepped, uptime_us))
 
 
-def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int, *, ascii: bool) -> list[Span]:
-    """Draw the timeline row: a bar for each leader term, labelled with its term and node, and the gaps."""
-    bar_width = max(1, width - _MARGINS_WIDTH)
+def _render_timeline(view: ClusterView, width: int, *, ascii: bool) -> list[Span]:
     span = _visible_duration_us(view)
-    first = view.now_us - span
+    bar = draw_leaders(view, view.now_us - span, span, max(1, width - _MARGINS_WIDTH), ascii=ascii)
+    return [(" ", ""), *bar, (" end" if view.closed else "▶ now", "axis")]
+
+
+def draw_leaders(view: ClusterView, first: Micros, span: Micros, bar_width: int, *, ascii: bool) -> list[Span]:
+    """Draw `span` from the time `first`: a bar for each leader term, labelled with its term and node, and the gaps."""
     cell_spans: list[tuple[str, str]] = [(" ", "")] * bar_width
 
     def column(at_us: Micros) -> int:
@@ -104,7 +107,7 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
 
     for leader_term in view.leader_terms:
         end = leader_term.ended_us or view.now_us
-        if end > first:
+        if end > first and leader_term.began_us <= first + span:
             _paint_term(
                 view,
                 leader_term,
@@ -113,9 +116,9 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
                 column(end) if leader_term.ended_us else bar_width,
                 ascii=ascii,
             )
-    for gap in gaps:
+    for gap in find_leaderless_periods(view):
         end = gap.ended_us or view.now_us
-        if end > first:
+        if end > first and gap.began_us <= first + span:
             _paint_gap(_measure_us(view, gap), cell_spans, column(gap.began_us), column(end), ascii=ascii)
     for leader_term in view.leader_terms:  # draw labels last, so that a gap cannot overwrite their first character
         end = leader_term.ended_us or view.now_us
@@ -127,7 +130,7 @@ def _render_timeline(view: ClusterView, gaps: list[LeaderlessPeriod], width: int
                 column(leader_term.began_us),
                 column(end) if leader_term.ended_us else bar_width,
             )
-    return [(" ", ""), *merge_spans(cell_spans), (" end" if view.closed else "▶ now", "axis")]
+    return merge_spans(cell_spans)
 
 
 def _paint_term(

@@ -6,7 +6,7 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.row_text import line_with, lines
-from tui.modes.lab.panes.raft import leader_timeline
+from tui.modes.lab.panes import leader_timeline
 from tui.state import UiState
 
 MS, SECOND, ZERO = sample.MS, sample.SECOND, sample.ZERO

@@ -1,0 +1,120 @@
+"""Describes faults and their harm."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.core.types import MS
+from cluster.telemetry.freeze import lab_age_us
+from cluster.telemetry.impact.builder import PARTNERS_MAX, is_schedule
+from cluster.telemetry.impact.model import SLOWNESS_DISCOUNT, Harm, Source, Tally
+from cluster.telemetry.run_story.model import ActionKind, EffectKind, Entry, has_effect
+from cluster.telemetry.run_story.wording import omit_duration, shorten_fault
+from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.view import ClusterView
+from cluster.text.phrases import join_words
+from cluster.text.plaintext import mask_controls
+from tui.modes.lab.panes.fault_selection import Fault
+from tui.widgets.cluster_picture.scene import Label
+from tui.widgets.drawing.spans import count, duration
+
+_REPORT_DELAY_US = 1_500 * MS  # clients can take this long to report harm
+# The most important first.
+_EFFECT_SUMMARIES = {
+    EffectKind.EXITED: "a node exited",
+    EffectKind.QUORUM_LOST: "quorum lost",
+    EffectKind.ELECTED: "new leader",
+    EffectKind.MARKED_FAILED: "marked failed",
+    EffectKind.SUSPECTED: "suspected",
+}
+
+
+def name_fault(view: ClusterView, fault: Fault) -> Label:
+    """Return the fault's command without its duration, which the timeline shows."""
+    text = fault.start.text
+    if len(view.nodes) > 1:
+        text = text.replace(",".join(view.nodes), "all").replace(",".join(map(view.name_of, view.nodes)), "all")
+    wordings = []
+    for names_max in (4, 2):
+        command = name_servers(view, shorten_fault(view, text, names_max))
+        command = mask_controls(omit_duration(command))
+        wordings += [command, command.partition(" | ")[0] if command.count("|") == 1 else command]
+    return Label(tuple(wordings))
+
+
+def list_numbers(fault_ids: Sequence[int]) -> str:
+    numbers = [f"#{fault_id}" for fault_id in fault_ids]
+    if len(numbers) > PARTNERS_MAX // 2:  # the list may be incomplete, so give no count
+        numbers[PARTNERS_MAX // 2 - 1 :] = ["others"]
+    return join_words(numbers)
+
+
+def list_entries(view: ClusterView, fault: Fault) -> list[Entry]:
+    """Return the story's entries of the fault and of its repair."""
+    evicted = view.impact.tallies.get(fault.id, Tally()).entries
+    return [*evicted, *(entry for entry in view.story.entries if fault.id in entry.faults)]
+
+
+def is_too_new(view: ClusterView, fault: Fault) -> bool:
+    """Return whether it is too early to call a fault harmless."""
+    return lab_age_us(view, fault.start.at_us) < _REPORT_DELAY_US and not view.closed
+
+
+def summarize_harm(harm: Harm) -> Label:
+    """Name the largest part of the harm."""
+    slow_cost_us = harm.slow_us // SLOWNESS_DISCOUNT
+    if harm.outage_us >= max(harm.failing_us, slow_cost_us):
+        return Label((f"{duration(harm.outage_us)} outage",), "bad")
+    if harm.failing_us >= slow_cost_us:
+        return Label((f"{count(harm.failed, 'request')} failed", f"{harm.failed} failed"), "warn")
+    return Label((f"slow for {duration(harm.slow_us)}", f"{duration(harm.slow_us)} slow"), "warn")
+
+
+def describe_harm(view: ClusterView, harm: Harm) -> str:
+    """Describe every part of the harm, the largest first."""
+    meter = view.impact.meter
+    parts = []
+    if harm.outage_us:
+        what = "nothing was committed" if meter.reading.source is Source.COMMITS else "no request succeeded"
+        parts.append((harm.outage_us, f"{what} for a total of {duration(harm.outage_us)}"))
+    if harm.failed:
+        parts.append((harm.failing_us, f"{count(harm.failed, 'request')} failed"))
+    if harm.slow_us:
+        text = f"responses were slow for {duration(harm.slow_us)} (median up to {duration(harm.latency_us)})"
+        parts.append((harm.slow_us // SLOWNESS_DISCOUNT, text))
+    return "; ".join(text for _, text in sorted(parts, reverse=True))
+
+
+def summarize_outcome(view: ClusterView, fault: Fault) -> Label:
+    """Say in a few words what followed a fault."""
+    if is_schedule(fault.start):
+        return Label(("repeats its command", "repeats"), "dim")
+    tally = view.impact.tallies.get(fault.id, Tally())
+    if not tally.total.cost_us:
+        return _summarize_harmless(view, fault, tally)
+    summary = summarize_harm(tally.total)
+    if not tally.partners:
+        return summary
+    partners = list_numbers(tally.partners)
+    # A long and mild fault would otherwise show the sum of all the outages that occur during it.
+    if tally.alone.cost_us < tally.shared.cost_us and tally.healthy_us >= _REPORT_DELAY_US:
+        text = "harm mostly with" if tally.alone.cost_us else "harm only with"
+        return Label((f"{text} {partners}", f"{text} others", "shared harm"), "warn")
+    short = summary.wordings[-1]
+    return Label((f"{short} with {partners}", f"{short}, shared", "shared harm"), summary.style)
+
+
+def _summarize_harmless(view: ClusterView, fault: Fault, tally: Tally) -> Label:
+    if is_too_new(view, fault):
+        return Label(("measuring…",), "dim")
+    if not tally.healthy_us:
+        text, style = "not measured", "dim"
+    elif view.impact.meter.reading.source is Source.WORKLOAD:
+        text, style = "no outage", "good"
+    else:
+        text, style = "no outage seen", "dim"
+    entries = [entry for entry in list_entries(view, fault) if entry.kind is ActionKind.FAULT]
+    for kind, effect in _EFFECT_SUMMARIES.items():
+        if any(has_effect(entry, kind) for entry in entries):
+            return Label((f"{effect}, {text}", effect), style)
+    return Label((text,), style)
