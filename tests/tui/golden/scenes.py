@@ -78,6 +78,7 @@ SCENES = (
     Scene("gossip-cut", 4.0, ("3",)),
     Scene("gossip-lag", 4.0, ("3", "tab"), ((80, 24),)),
     Scene("faults", 4.0, ("6",)),
+    Scene("faults-ascii", 8.5, ("6", "up"), SIZES[:1], ascii=True),
     Scene("picture-election", 0, ELECTION_REPLAY, debug=True),
     Scene("picture-ascii", 0, ELECTION_REPLAY, SIZES[:1], debug=True, ascii=True),
     Scene("detector-pause", 9.0, ("7",), recording=PHI_RECORDING),
