@@ -25,6 +25,7 @@ FAULT_TIMELINE_SYMBOLS = [
     Symbol("█", "bad", "outage: no request succeeded", "#"),
     Symbol("┄", "dim", "a schedule that starts other faults", "-"),
     Symbol("◀", "dim", "the fault is outside the time axis", "<"),
+    Symbol("├└", "line", "an effect of the fault or of its repair", "++"),
     Symbol("shared", "text", "other faults were in place during the same harm"),
 ]
 _LAG_MEANINGS = {
