@@ -116,7 +116,8 @@ def _compare(reading: Reading) -> str:
     if other not in reading.suspected_after_us:
         if not reading.ended_us:
             return f"{name} would still be waiting."
-        return f"{name} would have {'tolerated' if is_harmless else 'missed'} it."
+        verb = "tolerated" if is_harmless else "missed"
+        return f"{name} would have {verb} it." if reading.is_suspected else f"{name} would have {verb} it too."
     if not reading.is_suspected:
         return f"{name} would have suspected it."
     if is_harmless:

@@ -8,7 +8,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import ARCHIVE_US, PeerSample, archived_samples
 from cluster.telemetry.view import ClusterView, SuspicionCause
-from tui.modes.lab.panes.detector.limit import style_of
+from tui.modes.lab.panes.detector.limit import format_limit, style_of
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis, draw_column
 from tui.modes.lab.panes.detector.reading import choose_phi_detector, list_disturbances
@@ -16,7 +16,6 @@ from tui.modes.lab.panes.suspicion import name_phi
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
-from tui.widgets.drawing.spans import duration
 
 _TALLY_WIDTH = 33
 _VALUE_WIDTH = 15  # "timeout 700 ms"
@@ -70,7 +69,7 @@ def _draw_limits(canvas: Canvas, axis: TimeAxis, ui: UiState, samples: Sequence[
     y = -1
     for limit_us, name, detector in sorted(labels, reverse=True):
         y = max(y + 1, row_at(limit_us))
-        canvas.put(axis.left_x + axis.column_count + 1, y, f"{name} {duration(limit_us)}", style_of(detector))
+        canvas.put(axis.left_x + axis.column_count + 1, y, f"{name} {format_limit(limit_us)}", style_of(detector))
 
 
 def _phi_limit_us(sample: PeerSample) -> Micros:

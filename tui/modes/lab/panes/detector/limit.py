@@ -45,11 +45,13 @@ def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, h
             canvas.put(_x_at(axis, sample.limit_us(detector)), y, "╎", style_of(detector))
     if curve_rows:
         _draw_phi(canvas, axis, ui, sample, curve_rows)
+    gaps_us = list_gaps_us(view, reading.pair)
     if axis_row:
-        gaps_us = list_gaps_us(view, reading.pair)
         _draw_gaps(canvas, axis, ui, sample, gaps_us, range(curve_rows, axis_row))
         _label_limits(canvas, axis, ui, sample)
     _draw_axis(canvas, axis, axis_row, reading)
+    if axis.column_at(max([reading.silence_us, *gaps_us])) >= columns:
+        canvas.put(_LABEL_WIDTH + columns - 2, axis_row, "╱╱", "axis")
     for y, detector in enumerate(detectors, axis_row + 1):
         _draw_lane(canvas, axis, ui, y, reading, detector)
         canvas.put(width - _RESULT_WIDTH + 1, y, *_describe_result(view, reading, detector))
@@ -59,6 +61,12 @@ def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, h
 def style_of(detector: str) -> str:
     """Return the style of a detector. The chart's color for the timeout is too close to that of a suspicion."""
     return "text" if detector == "timeout" else "detector.akka"
+
+
+def format_limit(limit_us: Micros) -> str:
+    """Return `1168 ms`, as the formula has it, unless tenths of a second are exact or the number would not fit."""
+    limit_ms = limit_us // MS
+    return f"{limit_ms} ms" if limit_ms % 100 and limit_ms < 10_000 else duration(limit_us)
 
 
 def _x_at(axis: TimeAxis, silence_us: Micros) -> int:
@@ -75,7 +83,7 @@ def _render_title(view: ClusterView, reading: Reading, width: int) -> Row:
         when = f"  {age_us // SECOND} s ago" if age_us >= SECOND else "  just now"
     title = ((f"WHY {observer} {verb} {peer}", "heading"), (when, "warn"))
     caption = ("time since last heartbeat →", "dim")
-    key: Row = (("tab", "key"), (" all four", "dim"))
+    key: Row = (("tab", "key"), (" 4 detectors", "dim"))
     return render_rule(title, width, (caption, ("  ", ""), *key), key)
 
 
@@ -129,7 +137,7 @@ def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading) -> None
     phi = choose_phi_detector(sample.tuning)
     ticks = [(sample.limit_us(name), style_of(name)) for name in (sample.tuning.detector, phi, "timeout")]
     for at_us, style in (*ticks, (sample.mean_us, "good")):  # the most important first, in case they collide
-        label = f" {duration(at_us)} "
+        label = f" {format_limit(at_us)} "
         x = max(axis.left_x, _x_at(axis, at_us) - len(label) // 2)
         if canvas.is_blank(x, y, len(label)):
             canvas.put(x, y, label, style)
@@ -142,8 +150,6 @@ def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading) -> None
     if reading.silence_us == NO_HEARTBEAT:
         canvas.put(end_x + 1, y, "no heartbeat yet", "title")
         return
-    if axis.column_at(reading.silence_us) >= axis.column_count:
-        canvas.put(end_x - 2, y, "╱╱", "axis")
     verb = "was silent" if reading.ended_us else "silent"
     canvas.put(end_x + 1, y, f"{verb} for {duration(reading.silence_us)}", "title")
 
@@ -174,10 +180,10 @@ def _describe_result(view: ClusterView, reading: Reading, detector: str) -> tupl
             return "SUSPECTED", "bad"
         return f"suspects in {duration(find_countdown_us(view, reading.pair))}", "warn"
     if detector in reading.suspected_after_us:
-        after = duration(reading.suspected_after_us[detector])
+        after_us = reading.suspected_after_us[detector]
         if is_active:
-            return f"SUSPECTED at {after}", "bad"
-        return f"would suspect: {after}", "text"
+            return f"SUSPECTED at {format_limit(after_us)}", "bad"
+        return f"would suspect: {duration(after_us)}", "text"
     if reading.ended_us:
         return "tolerated it" if is_active else "would tolerate it", "text"
     left_us = sample.limit_us(detector) - reading.silence_us

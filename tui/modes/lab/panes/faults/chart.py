@@ -44,6 +44,7 @@ class Chart:
         self._past_width = max(1, min(width, self._find_column(view.now_us) + 1))
         self._cells = [self._summarize_column(column) for column in range(self._past_width)]
         self.peak_rate = max((cell.rate for cell in self._cells if cell), default=0.0)
+        self.has_only_outages = {cell.level for cell in self._cells if cell} == {Level.OUTAGE}
 
     def _find_end_us(self, fault: Fault) -> Micros:
         return self._view.now_us if fault.end is None else fault.end.ended_us
@@ -69,6 +70,8 @@ class Chart:
             return None
         levels = {each.level for each in inside}
         worst = next(level for level in reversed(SPAN_CELLS) if level in levels)
+        if worst is Level.OUTAGE:  # the burst after a short outage would make its mean the tallest bar
+            return Interval(began_us, ended_us, 0.0, worst)
         return Interval(began_us, ended_us, sum(each.rate for each in inside) / len(inside), worst)
 
     def draw_axis(self) -> list[Span]:

@@ -21,7 +21,7 @@ from tui.modes.lab.panes.faults.narration import has_violation, list_worst_fault
 from tui.modes.lab.panes.faults.wording import name_fault, summarize_harm, summarize_outcome
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import clip, count, fit, format_number, pad, width_of, window_around
+from tui.widgets.drawing.spans import clip, fit, format_number, pad, width_of, window_around
 
 _OTHER_FAULT = FaultDisplay("!", "!", "")  # such as `every` and `wipe`
 _INJECT_HINT: Row = (
@@ -114,7 +114,7 @@ class _Timeline:
     def _draw_count(self, shown: int) -> Row:
         total = max(self._view.faults_total, len(self._faults))
         if shown < total:
-            return (" ↑↓ ", "key"), (f"{shown} of {count(total, 'fault')}", "axis")
+            return (" ↑↓ ", "key"), (f"{shown} of {total:,} shown", "axis")
         return ((" ↑↓ ", "key"), ("select", "axis")) if total > 1 else ()
 
     def _draw_fault(self, chart: Chart, fault: Fault) -> Row:
@@ -145,5 +145,7 @@ class _Timeline:
         name = " commits" if impact.meter.reading.source is Source.COMMITS else " successful requests"
         bars = chart.draw_rate(height, ascii=self._ui.ascii)
         scale = f"peak {format_number(round(chart.peak_rate))}/s" if chart.peak_rate else "none measured"
+        if chart.has_only_outages:
+            scale = "outages throughout"
         first = self._join([(name, "dim")], bars[0], [(scale, "dim")])
         return [first, *(self._join((), row) for row in bars[1:])]

@@ -74,7 +74,7 @@ def test_faults_are_not_ranked_after_a_violation():
 
 def test_old_worst_fault_keeps_its_row_and_its_effects():
     view = long_run(120).view()
-    assert "7 of 120 faults" in joined_text(draw(view))
+    assert "7 of 120 shown" in joined_text(draw(view))
     assert "◀ at 00:02" in line_with(draw(view), "WORST")
     assert "n1 suspects n3" in joined_text(draw(view, selected_fault_id=1))
 
