@@ -79,7 +79,9 @@ def build_failure_story(
         ranked.sort(key=lambda fault: (focus.rate(fault), fault.line.at_us - fault.ended_us))
     faults = _select_faults(context, focus, ranked, diagnosis)
     if is_application_check and not diagnosis.causes:
-        faults = _select_by_requests(requests.choice, focus, ranked, faults)
+        destructive = [fault for fault in faults if focus.rate(fault) is Rating.DESTRUCTIVE]  # no request shows that
+        linked = _select_by_requests(requests.choice, focus, ranked, faults)
+        faults = list(dict.fromkeys(destructive[:1] + linked))[:_FAULTS_MAX]
     roles = _list_roles(context, focus, proof)
     request_lines, request_remark = requests.describe_all(faults) if faults or is_application_check else ([], "")
     for fault in faults:
@@ -163,9 +165,8 @@ def _select_by_requests(
     if choice.find_race(faults=()):  # it needs no fault, so any fault would only distract
         return []
     interrupting = [each for each in timely if choice.is_interrupted_by(each) and focus.rate(each) <= Rating.DIRECT]
-    destructive = [each for each in timely if focus.rate(each) is Rating.DESTRUCTIVE]
     at_writes = [fault for fault in closest if links[fault] is Link.STRUCK_WRITE]
-    return interrupting or destructive or at_writes[:1] or timely
+    return interrupting or at_writes[:1] or timely
 
 
 def _name_struck_request(fault: Fault, request_lines: Sequence[StoryLine]) -> None:
