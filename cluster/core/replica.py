@@ -163,6 +163,13 @@ class Replica:
         """Return the time at which the next `Tick` is due, or 0 before the first input."""
         return self.due_us
 
+    def update_deadline(self) -> None:
+        """Recompute `deadline()` after a simulator has moved a timer of `raft` or `gossip`."""
+        self._refresh_deadline()
+        self.due_us = self._gossip_or_detector_due_us
+        if self.raft is not None:
+            self.due_us = min(self.due_us, self.raft.due_us)
+
     # ---- for telemetry ---------------------------------------------------------------------------------------
 
     @property

@@ -166,6 +166,10 @@ class FaultTable:
         self._last_id += 1
         return self._last_id
 
+    def skip_ids_before(self, fault_id: int) -> None:
+        """Give the next fault this id, unless it has been used."""
+        self._last_id = max(self._last_id, fault_id - 1)
+
     def add(
         self, command: model.ExpiringCommand, roster: Roster, requested_text: str, client_name: str, now: Micros
     ) -> ActiveFault:

@@ -14,14 +14,18 @@ from cluster.core.types import is_node_id
 from cluster.session.recording import Recording
 from cluster.telemetry.events import LabOpened
 from cluster.telemetry.traffic import KIND_USER_NODES
+from cluster.telemetry.turn_reports import decode_report_times
 from cluster.text.escaping import quote_path
 
 END_OF_TIME_US: Final = 1 << 62  # later than any timestamp
 _TEXT_FIELDS: Final = ("role", "vote", "leader")  # the traced Raft fields whose values are strings
 
 
-def load_recorded_run(recording: Recording) -> RecordedRun:
-    """Load the recording of a lab of built-in nodes. Raise `UsageError` if the trace is missing or invalid."""
+def load_recorded_run(recording: Recording, period: tuple[Micros, Micros] | None = None) -> RecordedRun:
+    """Load the recording of a lab of built-in nodes. Raise `UsageError` if the trace is missing or invalid.
+
+    With a `period` of two host times, load only the messages of about that time.
+    """
     name = recording.path
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
@@ -32,7 +36,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
     if not recording.has_trace:
         raise UsageError(
             f'{name} contains no messages (record them with ":messages on"); '
-            f"to view its events: faultline replay {quote_path(name)}"
+            f"to simulate them, add --what-if; to view its events: faultline replay {quote_path(name)}"
         )
     # `over`: the lab has ended, so the trace is never trimmed.
     run = RecordedRun(opened, over=True)
@@ -41,7 +45,8 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
     for turns in recording.trace_batches():
         _check_node_name(turns.node, name)
         try:
-            run.add_reports(turns.node, turns.body, turns.dropped_count)
+            if period is None or _is_in_period(turns.body, *period):
+                run.add_reports(turns.node, turns.body, turns.dropped_count)
         except ProtocolError as error:
             raise UsageError(f"{name}: {error} (it may have been recorded by another faultline version)") from error
     # Move all queued reports into the trace.
@@ -55,6 +60,10 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
                     f"{name}: the recorded {change.field} of {turn.node} has the wrong type: {change.after!r:.40}"
                 )
     return run
+
+
+def _is_in_period(body: bytes, from_us: Micros, to_us: Micros) -> bool:
+    return any(from_us <= at_us <= to_us for at_us in decode_report_times(body))
 
 
 def load_observed_run(recording: Recording) -> ObservedRun:

@@ -106,7 +106,7 @@ class Branch:
         return (
             None
             if self._turn_recorder.step_times_us[-1] < at_us
-            else bisect_right(self._turn_recorder.step_times_us, at_us) - 1
+            else bisect_right(self._turn_recorder.step_times_us, at_us, lo=1) - 1
         )
 
     def advance_to(self, step: int) -> bool:

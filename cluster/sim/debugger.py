@@ -41,6 +41,8 @@ class Debugger(BranchingDebugger[Branch]):
 
     def __init__(self, setup: Setup, write: WriteFile) -> None:
         super().__init__(Branch("a", setup), write)
+        if setup.reenactment is not None:
+            self.step = self.run.step_at(setup.reenactment.opens_at_us) or 0
 
     def run_final_checks(self) -> None:
         """Run a script to its end, so that a missed expectation is reported even if no command reached it."""

@@ -13,6 +13,7 @@ from typing import Any, Final
 import msgspec
 
 from cluster.check.violation import Violation
+from cluster.commands.script import parse_script_lines
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.sim.environment import sample_environment
 from cluster.sim.flight_recorder import record_run
@@ -42,9 +43,10 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 12: `ProgramSetup.rereads_missing`, `checks_writes` and `keeps_lock_files`, `CrashPoint.tears`, and the facts of a
 #     story as fields. It replaces version 11.
 # 13: `ProgramSetup.follows_requests`, patterns that end in `returns data`, and the results of an application's requests
-#     and checks. It replaces version 12.
+#     and checks. It replaces version 12. The built-in cluster uses it for `Setup.reenactment`.
 VERSION: Final = 13
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13)
+_VERSION_WITH_WHAT_IF: Final = 13
 _VERSION_WITH_KEEP_GOING: Final = 6
 _VERSION_WITHOUT_KEEP_GOING: Final = 5
 # The version of the simulator's behaviour. Increment it when a change to the protocols or the simulator alters the run
@@ -58,6 +60,7 @@ _FORMAT = re.compile(r"faultline repro ([1-9][0-9]{0,5})\Z")
 
 class _Header(msgspec.Struct, frozen=True):
     format: str
+    program: object = None
     dependencies: object = None  # only a repro of servers has them
 
 
@@ -99,7 +102,7 @@ def build_repro(outcome: Outcome) -> Repro:
     violation = outcome.violation or _NO_VIOLATION
     setup = outcome.setup if outcome.setup.schedule is None else msgspec.structs.replace(outcome.setup, fault_kinds=())
     return Repro(
-        format=f"faultline repro {_VERSION_WITH_KEEP_GOING if setup.keep_going else _VERSION_WITHOUT_KEEP_GOING}",
+        format=f"faultline repro {_choose_version(setup)}",
         simulator_revision=SIMULATOR_REVISION,
         monitor=violation.check_name,
         evidence=violation.evidence,
@@ -111,10 +114,19 @@ def build_repro(outcome: Outcome) -> Repro:
     )
 
 
+def _choose_version(setup: Setup) -> int:
+    """Return the oldest version that can hold the setup, so that earlier releases read as many files as possible."""
+    if setup.reenactment is not None:
+        return _VERSION_WITH_WHAT_IF
+    return _VERSION_WITH_KEEP_GOING if setup.keep_going else _VERSION_WITHOUT_KEEP_GOING
+
+
 def encode_repro(repro: Repro) -> bytes:
     """Encode a repro as JSON that a person can read and edit. The recording is one Base64 string at the end."""
     document = msgspec.to_builtins(repro)
     del document["edited"]
+    if repro.setup.reenactment is None:
+        del document["setup"]["reenactment"]
     document["setup_hash"] = _hash_setup(document["setup"])
     document["recording"] = document.pop("recording")
     return msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n"
@@ -125,7 +137,7 @@ def decode_repro(data: bytes, name: str) -> Repro:
 
     Raise `NewerFormat` if the file's version is too new for this release, and `UsageError` if the file is invalid.
     """
-    if read_version(data, name) in PROGRAM_VERSIONS:
+    if is_program_repro(data, name):
         is_of_servers = decode_json(decode_text(data), _Header).dependencies is not None
         kind, argument = ("servers", "FILE.toml") if is_of_servers else ("a program", "PROGRAM")
         raise UsageError(f"{name} is the repro of {kind}: use `faultline sim --repro {quote_path(name)} {argument}`")
@@ -138,6 +150,14 @@ def decode_repro(data: bytes, name: str) -> Repro:
     except UsageError as error:
         raise UsageError(f"{name}: {error}") from error
     return repro
+
+
+def is_program_repro(data: bytes, name: str) -> bool:
+    """Return whether a repro is of a user's program or servers. Raise the same errors as `decode_repro`."""
+    version = read_version(data, name)
+    if version >= _VERSION_WITH_WHAT_IF:
+        return decode_json(decode_text(data), _Header).program is not None
+    return version in PROGRAM_VERSIONS
 
 
 def read_version(data: bytes, name: str) -> int:
@@ -179,7 +199,9 @@ def _validate(setup: Setup) -> None:
     check_setup(setup)
     if setup.schedule is not None:
         list(iter_schedule(setup, sample_environment(setup)))
-    if setup.script:
+    if setup.reenactment is not None:
+        parse_script_lines("\n".join(setup.script))  # it may also have `set`
+    elif setup.script:
         compile_script("\n".join(setup.script), "script", setup.members)
     for line in setup.overrides:
         parse_override(line)

@@ -34,6 +34,8 @@ def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
     """Build the protocol settings of the nodes, including the injected bugs and the user's `--set` options."""
     if isinstance(setup, StagedSetup):
         return setup.policy
+    if setup.reenactment is not None:
+        return setup.reenactment.start.policy
     raft = RaftPolicy(snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing)
     if setup.election_us is not None:
         lower, upper = setup.election_us
@@ -67,6 +69,8 @@ def uses_live_gossip_rate(setup: Setup) -> bool:
 
     They do if the run tests, tunes or otherwise depends on gossip. Other runs gossip a tenth as often.
     """
+    if setup.reenactment is not None:
+        return True
     if runs_gossip_checks(setup) or setup.tuning or any(" suspected " in line for line in setup.script):
         return True
     return setup.gossip_revision > 1 and any(map(_has_gossip_command, (setup.script, setup.schedule or ())))
@@ -79,6 +83,8 @@ def _has_gossip_command(script: tuple[str, ...]) -> bool:
 
 def describe_implied_settings(setup: Setup) -> list[str]:
     """Describe each setting that the script or an option changes as a side effect, and name the cause."""
+    if setup.reenactment is not None:
+        return []  # it has the settings of the live run
     script = parse_script_lines("\n".join(setup.script)) if setup.script else []
     quoted = {text: f"'{display_command(line.text)}'" for text, line in zip(setup.script, script, strict=True)}
     notes = _describe_gossip_rate(setup, quoted)

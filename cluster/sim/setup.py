@@ -15,6 +15,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy
 from cluster.core.types import NODES_MAX, Micros, NodeId
+from cluster.sim.reenactment.plan import Reenactment, check_plan
 
 FAULTS = list_random_kinds(LabKind.BUILT_IN)
 # Maps the name that users see to the kind in `FAULTS`.
@@ -57,6 +58,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         gossip_checks: Test gossip too: every node keeps setting and deleting its own gossip keys, and all nodes must
             agree on those keys at the end.
         keep_going: Continue after a violation or a missed expectation, unless a node cannot continue.
+        reenactment: Makes the run repeat a live one, whose commands are in `script`.
     """
 
     seed: int
@@ -76,13 +78,18 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     gossip_checks: bool = False
     gossip_revision: int = GOSSIP_REVISION
     keep_going: bool = False
+    reenactment: Reenactment | None = None
 
     @property
     def members(self) -> tuple[NodeId, ...]:
+        if self.reenactment is not None:
+            return self.reenactment.start.nodes
         return tuple(f"n{number}" for number in range(1, self.nodes + 1))
 
     @property
     def voters(self) -> tuple[NodeId, ...]:
+        if self.reenactment is not None:
+            return self.reenactment.start.voters
         return self.members[: min(self.nodes, 5)]
 
 
@@ -128,6 +135,8 @@ def check_setup(setup: Setup) -> None:
             raise UsageError(
                 f"unknown fault kind {fault!r}{did_you_mean(fault, names)}; choose from {', '.join(names)}"
             )
+    if setup.reenactment is not None:
+        check_plan(setup.reenactment, setup.nodes, len(setup.script))
     check_bug_names(setup.injected_bugs)
     check_interval_fits_timeout(Tuning.from_policy(Policy()), Tuning.from_policy(with_tuning(Policy(), setup.tuning)))
 

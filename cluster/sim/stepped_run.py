@@ -131,6 +131,7 @@ class SteppedRun:
         while overrides and overrides[0].before == world.steps + 1:
             if world.turn_recorder is not None:
                 world.turn_recorder.begin_actions_before_step(world.steps + 1, world.now)
+            world.end_steering()
             apply_step_action(world, overrides.popleft().action)
         return overrides[0].before - world.steps - 1 if overrides else STEPS_MAX
 

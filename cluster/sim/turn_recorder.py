@@ -70,6 +70,10 @@ class TurnRecorder:
         self._sent: list[SentMessage] = []
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
+    def begin_run(self, now: Micros) -> None:
+        """Set the time of step 0."""
+        self.step_times_us[0] = self._now = now
+
     def begin_step(self, step: int, callback_id: int, now: Micros) -> None:
         """Start step number `step`, which runs the callback `callback_id` at time `now`."""
         self._begin(step, callback_id, now)

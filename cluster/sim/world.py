@@ -26,6 +26,9 @@ from cluster.sim.host import Host
 from cluster.sim.hot_keys import HotKeyChooser
 from cluster.sim.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
 from cluster.sim.network import Link
+from cluster.sim.reenactment.steered_host import SteeredHost
+from cluster.sim.reenactment.steered_link import SteeredLink
+from cluster.sim.reenactment.steered_script import SteeredScriptRun
 from cluster.sim.rng import SeededRng
 from cluster.sim.run_checker import RunChecker, RunListener, ViolationFound
 from cluster.sim.run_policy import build_policy
@@ -61,6 +64,7 @@ class World:
         turn_recorder: Records the run for the debugger, or is None.
         schedule_run: Injects the faults of `Setup.schedule`, or random faults that are generated from the seed.
         script_run: Runs the user's script, or is None.
+        is_steered: Whether chance follows a live run (see `reenactment`).
     """
 
     def __init__(
@@ -70,7 +74,11 @@ class World:
         self.turn_recorder = turn_recorder
         environment = sample_environment(setup)
         self.policy = build_policy(setup, environment)
-        self.now: Micros = 0
+        plan = setup.reenactment
+        self.is_steered = plan is not None
+        self.now: Micros = 0 if plan is None else plan.start_us
+        if turn_recorder is not None:
+            turn_recorder.begin_run(self.now)
         self.last_callback_id = 0
         self.is_in_step = False
         self.callback_queue: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
@@ -90,8 +98,10 @@ class World:
         self.fault_injector = FaultInjector(self)
         self.fault_effects = self.fault_injector.effects
         self.schedule_run = ScheduleRun(self, environment)
-        self.forgotten: tuple[NodeId, ...] = ()  # the hosts that `forget` has removed from the lab
-        self.hosts: dict[NodeId, Host] = {node: Host(self, node, environment) for node in setup.members}
+        # The hosts that `forget` has removed from the lab, or that have not been added to it yet.
+        self.forgotten: tuple[NodeId, ...] = () if plan is None else plan.start.absent
+        host_class = SteeredHost if self.is_steered else Host
+        self.hosts: dict[NodeId, Host] = {node: host_class(self, node, environment) for node in setup.members}
         self.links = [
             self._create_link(a, b, environment) for a in self.hosts.values() for b in self.hosts.values() if a is not b
         ]
@@ -105,7 +115,8 @@ class World:
         self.user_keys: set[str] = set()  # the keys that a script or the debugger has tried to write
 
     def _create_link(self, source: Host, target: Host, environment: SimEnvironment) -> Link:
-        link = source.links[target.node] = Link(self, source, target, environment)
+        link_class = SteeredLink if self.is_steered else Link
+        link = source.links[target.node] = link_class(self, source, target, environment)
         return link
 
     # ---- time ---------------------------------------------------------------------------------------------------
@@ -150,10 +161,10 @@ class World:
         setup = self.setup
         self.checker.check_event(
             LabOpened(
-                at_us=self.now,
+                at_us=0,
                 run=f"seed {setup.seed}",
                 seed=setup.seed,
-                nodes=setup.members,
+                nodes=self.nodes,
                 voters=setup.voters,
                 profile="sim",
                 quorum=len(setup.voters) // 2 + 1,
@@ -169,8 +180,8 @@ class World:
                 tuning=Tuning.from_policy(self.policy),
             )
         )
-        for host in self.hosts.values():
-            host.start()
+        for node in self.nodes:
+            self.hosts[node].start()
         for client in self.clients:
             self.call_later(client.number * MS, client.start_next_operation, None)
         self.call_later(HOUSEKEEPING_INTERVAL_US, self.housekeeper.start_next_operation, None)
@@ -192,6 +203,15 @@ class World:
             self._workload_interval_us = len(self.clients) * SECOND // rate
         for client in self.clients:
             client.set_workload(on=rate != 0, interval_us=self._workload_interval_us)
+
+    def end_steering(self) -> None:
+        """Leave the rest of a re-enactment to chance."""
+        if not self.is_steered:
+            return
+        self.is_steered = False
+        for host in self.hosts.values():
+            assert isinstance(host, SteeredHost)
+            host.release_timer()
 
     def stop_fault_injection(self) -> None:
         """Stop the schedule and the script, and end all active faults."""
@@ -242,6 +262,8 @@ class World:
 
 
 def _build_script_run(world: World, setup: Setup) -> ScriptRun | None:
+    if setup.reenactment is not None:
+        return SteeredScriptRun(world, setup.reenactment)
     if not setup.script:
         return None
     return Revision1ScriptRun(world, setup.script) if setup.script_revision == 1 else ScriptRun(world, setup.script)

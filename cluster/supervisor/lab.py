@@ -119,6 +119,7 @@ class Lab:
             profile=self._spec.profile,
             previous_commit_index=self._committed.previous.index,
             previous_commit_term=self._committed.previous.term,
+            workload_rate=self._spec.workload_rate,
         )
 
     def emit_initial_state(self) -> None:

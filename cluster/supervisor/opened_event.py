@@ -23,6 +23,7 @@ def build_opened_event(
     profile: str = "",
     previous_commit_index: int = 0,
     previous_commit_term: int = 0,
+    workload_rate: float | None = None,
 ) -> LabOpened:
     """Build the event.
 
@@ -49,4 +50,5 @@ def build_opened_event(
         previous_commit_index=previous_commit_index,
         previous_commit_term=previous_commit_term,
         tuning=Tuning.from_policy(policy),
+        workload_rate=workload_rate,
     )

@@ -1,11 +1,4 @@
-"""Validates a `LabSpec` (the options of a lab), and derives its nodes, voters and `Policy`.
-
-A *profile* is a named set of protocol timings, such as the heartbeat interval and the election timeout.
-
-Invariants:
-- An election timeout is at least ten round trips, and at least three heartbeat intervals.
-- Each node's periodic work decreases as the lab grows, so that 50 nodes fit on two cores.
-"""
+"""Validates a `LabSpec` (the options of a lab), and derives its nodes, voters and `Policy`."""
 
 from __future__ import annotations
 
@@ -15,45 +8,15 @@ from cluster.commands.settings import check_bug_names, with_bugs
 from cluster.commands.tuning import Tuning, check_interval_fits_timeout, with_tuning
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
+from cluster.core.policy import Policy
 from cluster.core.types import MS, NODES_MAX, Micros, NodeId
-from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interval_us
+from cluster.telemetry.profiles import PROFILES as PROFILES
+from cluster.telemetry.profiles import slow_down_for_large_lab
+from cluster.telemetry.report_interval import report_interval_us
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 
 DEFAULT_NODES = 5
 USER_NODE_CLIENTS_MAX = 1_000
-_LARGE_LAB_GOSSIP_INTERVAL_MIN_US: Micros = 250 * MS  # for more than 20 nodes
-
-PROFILES: dict[str, Policy] = {
-    # The timeouts of the Raft paper: failover is fast enough for a live demo.
-    "demo": Policy(),
-    # etcd's defaults for a single data center.
-    "lan": Policy(
-        raft=RaftPolicy(
-            heartbeat_us=100 * MS,
-            election_min_us=1_000 * MS,
-            election_max_us=2_000 * MS,
-            storage_stall_us=3_000 * MS,
-            transfer_timeout_us=1_500 * MS,
-        ),
-        freeze_gap_us=300 * MS,
-    ),
-    # Between continents.
-    "wan": Policy(
-        raft=RaftPolicy(
-            heartbeat_us=500 * MS,
-            election_min_us=5_000 * MS,
-            election_max_us=10_000 * MS,
-            storage_stall_us=12_000 * MS,
-            transfer_timeout_us=6_000 * MS,
-        ),
-        gossip=GossipPolicy(interval_us=500 * MS),
-        detect=DetectPolicy(
-            std_floor_us=150 * MS, acceptable_pause_us=1_500 * MS, first_estimate_us=500 * MS, timeout_us=5_000 * MS
-        ),
-        freeze_gap_us=1_000 * MS,
-    ),
-}
 
 
 def check_spec(spec: LabSpec) -> None:
@@ -87,7 +50,7 @@ def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
 
 def policy_of(spec: LabSpec) -> Policy:
     """Return the lab's protocol settings: the profile adjusted for cluster size, plus `--set` and injected bugs."""
-    policy = spec.policy or _slow_down_for_large_lab(PROFILES[spec.profile], spec.nodes)
+    policy = spec.policy or slow_down_for_large_lab(PROFILES[spec.profile], spec.nodes)
     return with_bugs(with_tuning(policy, spec.tuning), spec.injected_bugs)
 
 
@@ -100,27 +63,6 @@ def with_quick_first_election(policy: Policy, position: int) -> Policy:
     raft = policy.raft
     first_us = MS + raft.heartbeat_us * position
     return msgspec.structs.replace(policy, raft=msgspec.structs.replace(raft, first_election_us=first_us))
-
-
-def _slow_down_for_large_lab(policy: Policy, node_count: int) -> Policy:
-    """Slow down gossip above 20 nodes, and scale the failure detector's timings to match."""
-    if node_count <= SMALL_LAB_NODES_MAX or policy.gossip.interval_us >= _LARGE_LAB_GOSSIP_INTERVAL_MIN_US:
-        return policy
-    factor = _LARGE_LAB_GOSSIP_INTERVAL_MIN_US / policy.gossip.interval_us
-    detect = policy.detect
-    return msgspec.structs.replace(
-        policy,
-        gossip=msgspec.structs.replace(policy.gossip, interval_us=_LARGE_LAB_GOSSIP_INTERVAL_MIN_US),
-        detect=msgspec.structs.replace(
-            detect,
-            std_floor_us=round(detect.std_floor_us * factor),
-            acceptable_pause_us=round(detect.acceptable_pause_us * factor),
-            first_estimate_us=round(detect.first_estimate_us * factor),
-            timeout_us=round(detect.timeout_us * factor),
-        ),
-        # With many processes on few cores, scheduling delays are longer and must not be mistaken for a pause.
-        freeze_gap_us=policy.freeze_gap_us * 3,
-    )
 
 
 def state_report_interval_us(spec: LabSpec) -> Micros:

@@ -53,6 +53,7 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     consistency: tuple[str, ...] = ()  # the consistency models to check transactions against; empty for the default
     servers: tuple[ServerInfo, ...] = ()  # one per node if the nodes are real servers, such as etcd
     checks: tuple[str, ...] = ()  # the names of the server file's own checks
+    workload_rate: float | None = None  # of the built-in cluster at its start; None in a recording before 0.10
 
 
 class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):

@@ -100,10 +100,18 @@ class _EncodedTurn(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=Fal
     gossip_events: tuple[tuple[str, msgspec.Raw], ...] = ()
 
 
+class _ReportTime(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The beginning of either kind of report."""
+
+    tag: str
+    at_us: Micros
+
+
 RawTurn = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_EncodedTurn`
 SENT_MESSAGES_INDEX: Final = 6  # in a `RawTurn`
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(tuple[_EncodedTurn | LossReport, ...])
+_time_decoder: Final = msgspec.msgpack.Decoder(tuple[_ReportTime, ...])
 # The names under which recordings store each type. They do not follow renames of the classes.
 _INPUT_TYPES: Final[dict[str, type]] = {
     "Tick": Tick,
@@ -167,6 +175,14 @@ def capture_turn(
 def encode_turn_reports(reports: Sequence[RawTurn | LossReport]) -> bytes:
     """Encode captured turns and lost messages as the body of one `TraceBatch`."""
     return _encoder.encode(reports)
+
+
+def decode_report_times(body: bytes) -> list[Micros]:
+    """Return only the host times of a batch, which is much faster than decoding it."""
+    try:
+        return [report.at_us for report in _time_decoder.decode(body)]
+    except UNDECODABLE as error:
+        raise ProtocolError(f"invalid trace records: {error}") from error
 
 
 def decode_turn_reports(body: bytes) -> list[TurnReport | LossReport]:

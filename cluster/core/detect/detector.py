@@ -74,6 +74,14 @@ class FailureDetector:
         peer.convicted = [False] * len(DETECTORS)
         self._update_silence_limits(peer)
 
+    def learn_intervals(self, subject: NodeId, intervals_us: Iterable[Micros], now: Micros) -> None:
+        """Add earlier heartbeat intervals, so that a simulator can start in the middle of a known run."""
+        self._start_monitoring_once(now)
+        if (peer := self._subjects.get(subject)) is not None:
+            for interval_us in intervals_us:
+                peer.window.add(interval_us)
+            self._update_silence_limits(peer)
+
     def watch(self, subjects: Iterable[NodeId], now: Micros) -> None:
         """Start monitoring more nodes, each with a full startup grace period."""
         self._start_monitoring_once(now)

@@ -106,6 +106,7 @@ class Gossip:
         self._unreachable_peers: list[NodeId] = []
         self._classify_peers()
         self._next_round_us: Micros = 0
+        self._planned_targets: list[NodeId] = []
 
     # ---- read-only --------------------------------------------------------------------------------------------------
 
@@ -210,6 +211,11 @@ class Gossip:
             self._next_round_us = now + (self._next_round_us - now) * policy.interval_us // self._policy.interval_us
         self.retune(policy)
 
+    def plan_round(self, at_us: Micros, targets: Iterable[NodeId]) -> None:
+        """Replace the random time and peers of the next round, so that a simulator can repeat a known run."""
+        self._next_round_us = at_us
+        self._planned_targets = [node for node in targets if node in self._peers]
+
     def set_unreachable(self, nodes: Iterable[NodeId]) -> None:
         """Set the nodes that the failure detector has marked down. They are contacted less often."""
         unreachable = frozenset(nodes)
@@ -241,7 +247,9 @@ class Gossip:
                 self.step(change, now)
         if self._removed:
             self._removed = {node: entry for node, entry in self._removed.items() if entry[1] > now}
-        ready.sends.extend(self._build_round_messages(self._pick_targets()))
+        targets = self._planned_targets or self._pick_targets()
+        self._planned_targets = []
+        ready.sends.extend(self._build_round_messages(targets))
 
     def _build_round_messages(self, targets: list[NodeId]) -> list[tuple[NodeId, GossipMessage]]:
         """Build the first message to each target: a SYN or, with the injected bug `random_entries`, a `Push`."""

@@ -122,6 +122,12 @@ class Raft:
         """
         self.state.policy = policy
 
+    def set_election_timer(self, since_us: Micros, timeout_us: Micros) -> None:
+        """Replace the random value of the running election timer, so that a simulator can repeat a known run."""
+        self.state.election_timeout_us = timeout_us
+        self.state.election_due_us = since_us + timeout_us
+        self.due_us = _compute_deadline(self.state)
+
     def step(self, input: RaftInput, now: Micros) -> Ready:
         """Process one input and return the resulting work. `now` must never decrease."""
         state = self.state

@@ -12,8 +12,9 @@ Exit codes:
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -95,6 +96,7 @@ Examples:
   faultline debug 4 --calm          Open the message timeline of seed 4
   faultline debug 4 --calm --do -   Read commands from standard input
   faultline debug lab.flt           Open a recording made with --messages
+  faultline debug lab.flt --what-if Re-enact a recording, to branch it
   faultline debug 4 --calm --do 'to role leader' --do why
   faultline debug 4 --calm --do 'to VoteResponse' --do drop --do compare
   faultline debug 4 --calm --script pause.txt --do 'why n3 suspected'
@@ -156,6 +158,17 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     is_flag=True,
     help="If a repro file no longer reproduces its recorded run, show the new run instead of the recording.",
 )
+@click.option(
+    "--what-if",
+    is_flag=True,
+    help="Re-enact a recording of the built-in cluster in the simulator, so that it can be branched.",
+)
+@click.option(
+    "--at-fault",
+    type=click.IntRange(1),
+    metavar="N",
+    help="With --what-if, the number of the fault to open at.  [default: the latest]",
+)
 @watch_option
 @invariant_option
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
@@ -186,6 +199,8 @@ def command(
     script: str,
     keep_going: bool,
     rerun: bool,
+    what_if: bool,
+    at_fault: int | None,
     watches: tuple[str, ...],
     invariants: tuple[str, ...],
     param: tuple[str, ...],
@@ -200,6 +215,8 @@ def command(
     To branch a repro of your own system, also name its PROGRAM or server file. Otherwise nothing is started.
     """
     _check_program(program, target, live=live, has_state_options=bool(watches or invariants or param))
+    if at_fault and not what_if:
+        raise UsageError("--at-fault requires --what-if")
     is_interactive = not commands and not as_json and supports_full_screen()
     if not is_interactive:
         reject_share(share, "--do or --json")
@@ -232,7 +249,10 @@ def command(
     warning = ""
     lines: Sequence[ScriptLine] = ()
     recording_warnings: Sequence[RunWarning] = ()
-    if _is_recording(target):
+    if what_if:
+        _reject_options(ctx, "cannot be used with --what-if", ("what_if", "at_fault"))
+        debugger = Debugger(_reenact(target, at_fault or 0), _write_output_file)
+    elif _is_recording(target):
         _reject_options(ctx, "cannot be used with a recording")
         debugger, recording_warnings = _open_recording(Recording(target), target)
     elif target.isascii() and target.isdigit() and len(target) < 19:
@@ -279,6 +299,10 @@ def command(
             extra_json=extra_json,
         )
 
+    if isinstance(debugger, Debugger) and (plan := debugger.run.setup.reenactment) is not None:
+        if not is_interactive and not as_json:
+            print("\n".join(map(mask_controls, plan.fidelity)))
+        return run((), lambda: {"reenactment": {"faithful": plan.is_faithful, "fidelity": plan.fidelity}})
     if isinstance(debugger, Debugger):
         return _debug_simulation(debugger, lines, run)
     return run(
@@ -388,6 +412,25 @@ def _open_recording(
         return ReadOnlyDebugger(run, _write_output_file), warnings
     finally:
         recording.close()
+
+
+def _reenact(path: str, fault_id: int) -> Setup:
+    from cluster.session.recorded_reenactment import reenact_recording
+    from cluster.session.recording import Recording
+    from cluster.telemetry.skips import INCOMPLETE_FILE
+
+    def show_progress(text: str) -> None:
+        if sys.stderr.isatty():
+            print_error(f"{text} …", GOOD)
+
+    if not _is_recording(path) and (path.isdigit() or Path(path).is_file()):
+        raise UsageError("--what-if needs a recording of `faultline live`; a seed or a repro has branches without it")
+    with closing(Recording(path)) as recording:
+        print_warnings([each for each in recording.list_warnings() if each.code == INCOMPLETE_FILE])
+        try:
+            return reenact_recording(recording, fault_id, show_progress)
+        except UsageError as error:
+            raise UsageError(f"--what-if: {error}") from error
 
 
 def _open_log(path: str) -> LogRun | None:

@@ -1,4 +1,4 @@
-"""`faultline export FILE --to jsonl|history|stdin`: convert a recording to JSON Lines for other tools."""
+"""`faultline export FILE --to jsonl|history|stdin|script`: convert a recording for other tools and commands."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from tui.cli.script_report import print_warnings
 @click.option(
     "--to",
     "kind",
-    type=click.Choice(["jsonl", "history", "stdin"], case_sensitive=False),
+    type=click.Choice(["jsonl", "history", "stdin", "script"], case_sensitive=False),
     default="jsonl",
     show_default=True,
-    help="What to export: all events (jsonl), client operations for `faultline check` (history), or the standard "
-    "input of a `faultline own` node (stdin).",
+    help="What to export: all events (jsonl), client operations for `faultline check` (history), the standard "
+    "input of a `faultline own` node (stdin), or the commands for `faultline live --script` (script).",
 )
 @click.option("--node", default="", metavar="ID", help="With --to stdin, the node whose input is exported.")
 @click.option(
@@ -35,13 +35,15 @@ from tui.cli.script_report import print_warnings
     help="If the node was restarted, export the input of its Nth process.  [default: 1]",
 )
 def command(file: str, kind: str, node: str, start: int | None) -> int:
-    """Export a recording or a repro file to standard output as JSON Lines."""
+    """Export a recording or a repro file to standard output, as JSON Lines or a script."""
     from cluster.telemetry.history_json import to_json_record
 
     if kind == "stdin":
         return _export_stdin(file, node.strip().lower(), start or 1)
     if node or start:
         raise UsageError("--node and --start require --to stdin")
+    if kind == "script":
+        return _export_script(file)
     encoder = msgspec.json.Encoder()
     out = sys.stdout.buffer
     with closing(open_recording(file)) as recording:
@@ -53,6 +55,21 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
         for line in lines:
             out.write(escape_controls(encoder.encode(line).decode()).encode() + b"\n")
     out.flush()
+    print_warnings(recording.list_warnings())
+    return 0
+
+
+def _export_script(file: str) -> int:
+    from cluster.session.recorded_reenactment import read_used_events
+    from cluster.sim.reenactment.script import format_script
+
+    with closing(open_recording(file)) as recording:
+        try:
+            script = format_script(read_used_events(recording))
+        except UsageError as error:
+            raise UsageError(f"--to script: {error}") from error
+    sys.stdout.buffer.write(script.encode())
+    sys.stdout.buffer.flush()
     print_warnings(recording.list_warnings())
     return 0
 

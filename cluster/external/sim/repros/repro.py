@@ -45,7 +45,7 @@ from cluster.external.targets import kind_of
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.server_file.model import Server, ServerFile
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX
-from cluster.sim.repro import PROGRAM_VERSIONS, read_version
+from cluster.sim.repro import is_program_repro
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.history_line import HistoryLine
@@ -355,7 +355,7 @@ def encode_program_repro(repro: ProgramRepro) -> bytes:
 
 def decode_program_repro(data: bytes, name: str) -> ProgramRepro | None:
     """Decode a repro, or return None if it is one of the built-in cluster. Raise `UsageError` if it is invalid."""
-    if read_version(data, name) not in PROGRAM_VERSIONS:
+    if not is_program_repro(data, name):
         return None
     try:
         repro = decode_json(decode_text(data), ProgramRepro)

@@ -1,0 +1,33 @@
+"""Reads what a re-enactment, or a saved script, needs from the recording of a lab."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.core.types import Micros
+from cluster.session.recorded_trace import load_recorded_run
+from cluster.session.recording import Recording
+from cluster.sim.reenactment.live_run import USED_EVENTS
+from cluster.sim.reenactment.search import check_can_reenact, reenact
+from cluster.sim.setup import Setup
+from cluster.telemetry.events import Event, LabOpened
+
+
+def read_used_events(recording: Recording) -> list[Event]:
+    """Return the events that `LiveRun` takes."""
+    last = recording.event_count - 1
+    used = [event for event in recording.events(0, last) if isinstance(event, USED_EVENTS)]
+    return [*used, recording.event(last)]
+
+
+def reenact_recording(recording: Recording, fault_id: int, on_progress: Callable[[str], None]) -> Setup:
+    """Re-enact a recording around one fault, or the latest for 0. Raise `UsageError` if that is impossible."""
+    lab = recording.event(0)
+    assert isinstance(lab, LabOpened), "`Recording` checks the first event"
+    check_can_reenact(lab)
+
+    def load_trace(from_us: Micros, to_us: Micros) -> RecordedRun | None:
+        return load_recorded_run(recording, (from_us, to_us)) if recording.has_trace else None
+
+    return reenact(read_used_events(recording), fault_id=fault_id, load_trace=load_trace, on_progress=on_progress)

@@ -1,0 +1,113 @@
+"""`LiveRun`: the events of a lab, in time order and on the simulator's clock.
+
+That clock is lab time, so it leaves out freezes and slow motion. It is set to agree with the dashboard at one moment.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from operator import attrgetter
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros, Role
+from cluster.telemetry import events as e
+from cluster.telemetry.traffic import KIND_USER_NODES
+from cluster.telemetry.view import Speed
+
+USED_EVENTS: Final = (
+    e.CheckStatusChanged,  # only violations
+    e.ClockGap,
+    e.CommandDone,
+    e.FaultBegan,
+    e.FaultEnded,
+    e.FaultPlanChanged,
+    e.FreezeChanged,
+    e.LabOpened,
+    e.MembershipReported,
+    e.NodeAdded,
+    e.NodeForgotten,
+    e.NodeReady,
+    e.RoleReported,
+    e.RumourLearned,
+    e.SuspicionChanged,
+    e.TuningChanged,
+    e.VoteReported,
+)
+FOREVER_US: Final[Micros] = 1 << 62
+get_time: Final = attrgetter("at_us")
+EventT = TypeVar("EventT", bound=e.Event)
+
+
+class LiveRun:
+    """A run of the built-in cluster. Raise `UsageError` for any other lab.
+
+    Args:
+        events: They begin with `LabOpened`. The newest one tells how long the run lasted, and may be of any type.
+        anchor_us: The host time at which the clock agrees with the dashboard's, or 0 for the lab's start.
+    """
+
+    def __init__(self, events: Sequence[e.Event], anchor_us: Micros = 0) -> None:
+        lab = events[0]
+        if not isinstance(lab, e.LabOpened) or lab.kind == KIND_USER_NODES:
+            raise UsageError("this works only for the built-in cluster, and not for your own nodes or servers")
+        self.lab = lab
+        used = sorted((event for event in events if isinstance(event, USED_EVENTS)), key=get_time)
+        self._speeds = _list_speeds(lab, used)
+        self._shift_us = 0
+        if anchor_us:
+            self._shift_us = max(0, anchor_us - lab.at_us - self.to_clock(anchor_us))
+        self.end_us = self.to_clock(max(map(get_time, events)))
+        self._events_by_type: dict[type, list[e.Event]] = {}
+        previous_us = -1
+        for event in used:
+            # The events of one batch, or of one freeze, share a time. Their order must survive.
+            previous_us = max(self.to_clock(event.at_us), previous_us + 1)
+            self._events_by_type.setdefault(type(event), []).append(replace(event, at_us=previous_us))
+        self.end_us = max(self.end_us, previous_us)
+        self.elections = [event for event in self.find(e.RoleReported) if event.role == Role.LEADER.value]
+
+    def to_clock(self, host_us: Micros) -> Micros:
+        position = bisect_right(self._speeds, host_us, lo=1, key=attrgetter("since_us"))
+        speed = self._speeds[position - 1]
+        return self._shift_us + speed.lab_us + int((host_us - speed.since_us) * speed.pace)
+
+    def to_host_time(self, at_us: Micros) -> Micros:
+        lab_us = at_us - self._shift_us
+        position = bisect_right(self._speeds, lab_us, lo=1, key=attrgetter("lab_us"))
+        speed = self._speeds[position - 1]
+        if not speed.pace:
+            return speed.since_us
+        return speed.since_us + int((lab_us - speed.lab_us) / speed.pace)
+
+    def find(self, kind: type[EventT], after_us: Micros = -1, until_us: Micros = FOREVER_US) -> list[EventT]:
+        """Return the events of one type in a period."""
+        events = self._events_by_type.get(kind, [])
+        first = bisect_right(events, after_us, key=get_time)
+        last = bisect_right(events, until_us, key=get_time)
+        return [event for event in events[first:last] if isinstance(event, kind)]
+
+    def election_before(self, at_us: Micros) -> e.RoleReported:
+        """Return the newest election at or before a time, or else the run's first election."""
+        position = bisect_right(self.elections, at_us, lo=1, key=get_time)
+        return self.elections[position - 1]
+
+
+def _list_speeds(lab: e.LabOpened, events: Sequence[e.Event]) -> list[Speed]:
+    speeds = [Speed(lab.at_us, 0, 1.0)]
+    pace = 1.0
+    is_frozen = False
+    for event in events:
+        if isinstance(event, e.FreezeChanged):
+            is_frozen = event.frozen
+        elif isinstance(event, e.FaultPlanChanged):
+            pace = event.plan.pace
+        else:
+            continue
+        last = speeds[-1]
+        lab_us = last.lab_us + int((event.at_us - last.since_us) * last.pace)
+        speeds.append(Speed(event.at_us, lab_us, 0.0 if is_frozen else pace))
+    return speeds

@@ -1,0 +1,140 @@
+"""`Reenactment`: what the simulator needs, besides a script, to repeat a live run. Repro files store it."""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.core.policy import Policy
+from cluster.core.types import Micros, NodeId, is_node_id
+
+
+class VoteRequest(msgspec.Struct, frozen=True, array_like=True):
+    """A request for a vote or a pre-vote arrived at `voter`."""
+
+    at_us: Micros
+    candidate: NodeId
+    voter: NodeId
+    term: int
+    pre: bool
+
+
+class Majority(msgspec.Struct, frozen=True, array_like=True):
+    """`candidate` won an election or a pre-vote, with the votes of `voters`."""
+
+    at_us: Micros
+    candidate: NodeId
+    term: int
+    pre: bool
+    voters: tuple[NodeId, ...]
+
+
+class ElectionCues(msgspec.Struct, frozen=True):
+    """What chance decided in the live elections. Each list is in time order.
+
+    Attributes:
+        timeouts: When each node's election timer expired.
+        silences: The periods in which a node did not hear from a leader, or a leader from its majority.
+    """
+
+    timeouts: dict[NodeId, list[Micros]]
+    requests: list[VoteRequest]
+    majorities: list[Majority]
+    silences: dict[NodeId, list[tuple[Micros, Micros]]]
+
+
+class GossipRound(msgspec.Struct, frozen=True, array_like=True):
+    at_us: Micros
+    peers: tuple[NodeId, ...]
+
+
+class GossipDelay(msgspec.Struct, frozen=True, array_like=True):
+    """A gossip message that was slow, or that was lost if `arrived_us` is None."""
+
+    sent_us: Micros
+    sender: NodeId
+    receiver: NodeId
+    kind: str
+    arrived_us: Micros | None
+
+
+class HeartbeatHistory(msgspec.Struct, frozen=True, array_like=True):
+    """What a failure detector had learned about the gaps between the heartbeats of `subject`."""
+
+    subject: NodeId
+    samples: int
+    mean_us: Micros
+    std_us: Micros
+
+
+class GossipCues(msgspec.Struct, frozen=True):
+    """What chance decided in gossip, by node. It is empty if the live run's messages were not traced."""
+
+    rounds: dict[NodeId, list[GossipRound]] = {}
+    delays: list[GossipDelay] = []
+    histories: dict[NodeId, list[HeartbeatHistory]] = {}
+
+
+class LineOrigin(msgspec.Struct, frozen=True, array_like=True):
+    """The live command behind a line of the script.
+
+    Attributes:
+        requested_text: The command with the roles that the operator used, as in "pause leader for 2s".
+        leader: The live leader at that time.
+        fault_id: The live fault's number, or 0 for another command.
+    """
+
+    requested_text: str
+    leader: NodeId
+    fault_id: int
+
+
+class StartState(msgspec.Struct, frozen=True, kw_only=True):
+    """The cluster at the first step. `absent` are those of `nodes` that are added to the lab later."""
+
+    policy: Policy
+    nodes: tuple[NodeId, ...]
+    absent: tuple[NodeId, ...]
+    voters: tuple[NodeId, ...]
+    leader: NodeId
+    term: int
+
+
+class Reenactment(msgspec.Struct, frozen=True, kw_only=True):
+    """The plan of one re-enactment. Its times, and those of the script, are on the simulator's clock.
+
+    Attributes:
+        start_us: The time of step 0.
+        opens_at_us: When the chosen fault begins. The dashboard shows the same time for it.
+        steered_until_us: The end of what is known about the live run.
+        end_us: When the simulation heals all faults and finishes.
+        origins: One for each line of `Setup.script`.
+        timer_slack_us: How far a steered election timer may exceed the policy's maximum.
+        is_faithful: Whether the simulation has the live run's terms and leaders.
+        fidelity: Sentences that tell the user what matches, and what does not.
+    """
+
+    start_us: Micros
+    opens_at_us: Micros
+    steered_until_us: Micros
+    end_us: Micros
+    is_faithful: bool = False
+    fidelity: tuple[str, ...] = ()
+    timer_slack_us: Micros = 0
+    start: StartState
+    origins: tuple[LineOrigin, ...]
+    elections: ElectionCues
+    gossip: GossipCues
+
+
+def check_plan(plan: Reenactment, node_count: int, line_count: int) -> None:
+    """Raise `UsageError` if a plan from a file does not fit its setup."""
+    start = plan.start
+    if len(plan.origins) != line_count:
+        raise UsageError("lines cannot be added to or removed from the script of a re-enactment")
+    if len(start.nodes) != node_count or not all(map(is_node_id, start.nodes)):
+        raise UsageError("the nodes of a re-enactment cannot be changed")
+    if start.leader not in start.voters or not set(start.voters) <= set(start.nodes):
+        raise UsageError("the leader and the voters of the re-enactment are not among its nodes")
+    if not 0 <= plan.start_us <= plan.opens_at_us <= plan.end_us:
+        raise UsageError("the times of the re-enactment are out of order")

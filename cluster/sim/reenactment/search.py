@@ -1,0 +1,167 @@
+"""`reenact`: builds the simulation that comes closest to a live run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.commands.script import LINE_TIME_MAX_US
+from cluster.commands.settings import bugs_in
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros
+from cluster.sim.reenactment.election_cues import Timeout, find_election_cues
+from cluster.sim.reenactment.fidelity import Trial, describe_fidelity
+from cluster.sim.reenactment.gossip_cues import TraceReader
+from cluster.sim.reenactment.live_commands import LiveCommand, list_commands
+from cluster.sim.reenactment.live_run import LiveRun
+from cluster.sim.reenactment.plan import GossipCues, LineOrigin, Reenactment
+from cluster.sim.reenactment.start import find_policy, find_start_state, list_window_commands
+from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_windows
+from cluster.sim.schedule import format_timed_command
+from cluster.sim.setup import Setup, check_setup
+from cluster.telemetry.events import Event, FaultBegan, LabOpened
+from cluster.telemetry.specs import LabSpec
+
+# Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
+NODES_MAX: Final = 20
+_SEEDS: Final = 8  # a run that matches at all nearly always does so within a few seeds
+# A difference before the fault is often a stalled machine, which no seed repeats. A later start avoids it.
+_SEEDS_BEFORE_LATER_START: Final = 2
+# The last simulated heartbeat can be earlier than the live one, and a live timer can fire late.
+_TIMER_SLACK_HEARTBEATS: Final = 2
+LoadTrace = Callable[[Micros, Micros], RecordedRun | None]
+
+
+def check_can_reenact(lab: LabOpened) -> None:
+    """Raise `UsageError` if no run of this lab can be re-enacted."""
+    find_policy(LiveRun([lab]), (), 0)
+    if len(lab.nodes) > NODES_MAX:
+        raise UsageError(f"a re-enactment can have up to {NODES_MAX} nodes, and this lab has {len(lab.nodes)}")
+
+
+def reenact(
+    events: Sequence[Event],
+    *,
+    fault_id: int = 0,
+    load_trace: LoadTrace | None = None,
+    on_progress: Callable[[str], None] = lambda text: None,
+) -> Setup:
+    """Return the setup of a re-enactment around one fault. Raise `UsageError` if there can be none.
+
+    Args:
+        events: The lab's events, as `LiveRun` takes them.
+        fault_id: The fault's number, or 0 for the latest fault.
+        load_trace: Returns the messages between two host times, or None if they were not traced.
+    """
+    lab = events[0]
+    assert isinstance(lab, LabOpened), "every lab begins with this event"
+    check_can_reenact(lab)
+    began = _choose_fault(events, fault_id)
+    run = LiveRun(events, began.at_us)
+    if not run.elections:
+        raise UsageError("the cluster has not elected a leader, so there is nothing to re-enact")
+    if run.end_us > LINE_TIME_MAX_US:
+        raise UsageError("this lab has run for more than a day, which is the limit of a script")
+    commands = list_commands(run, includes_startup=True)
+    fault = next(each for each in commands if each.fault_id == began.id)
+
+    trials = _run_trials(run, commands, fault, load_trace, on_progress)
+    best = max(trials, key=lambda trial: trial.matches_until_us)
+    fidelity = describe_fidelity(run, commands, best)
+    return replace(best.setup, reenactment=replace(best.plan, is_faithful=best.difference is None, fidelity=fidelity))
+
+
+def _choose_fault(events: Sequence[Event], fault_id: int) -> FaultBegan:
+    faults = {event.id: event for event in events if isinstance(event, FaultBegan) and event.kind != "every"}
+    if not faults:
+        raise UsageError("this run has no fault to ask about")
+    if fault_id and fault_id not in faults:
+        raise UsageError(f"#{fault_id} is not a single fault of this run; the latest is #{max(faults)}")
+    return faults[fault_id or max(faults)]
+
+
+def _run_trials(
+    run: LiveRun,
+    commands: Sequence[LiveCommand],
+    fault: LiveCommand,
+    load_trace: LoadTrace | None,
+    on_progress: Callable[[str], None],
+) -> Iterator[Trial]:
+    """Yield attempts until one matches."""
+    windows = list_windows(run, commands, fault, find_policy(run, commands, fault.at_us))
+    attempts = 0
+    for window in windows:
+        on_progress("reading the live run")
+        setup = _build_setup(run, commands, fault, window, load_trace)
+        has_reached_fault = False
+        for seed in range(_SEEDS):
+            if seed == _SEEDS_BEFORE_LATER_START and not has_reached_fault and window is not windows[-1]:
+                break
+            attempts += 1
+            on_progress(f"simulating, attempt {attempts}")
+            trial = Trial(run, window, _with_seed(setup, seed))
+            yield trial
+            if trial.difference is None:
+                return
+            has_reached_fault |= trial.matches_until_us > fault.at_us
+        if has_reached_fault:
+            return
+
+
+def _with_seed(setup: Setup, seed: int) -> Setup:
+    """The first attempt keeps every timer within the policy's range, which makes its explanations the clearest."""
+    plan = setup.reenactment
+    assert plan is not None
+    slack_us = _TIMER_SLACK_HEARTBEATS * plan.start.policy.raft.heartbeat_us if seed else 0
+    return replace(setup, seed=seed, reenactment=replace(plan, timer_slack_us=slack_us))
+
+
+def _build_setup(
+    run: LiveRun, commands: Sequence[LiveCommand], fault: LiveCommand, window: Window, load_trace: LoadTrace | None
+) -> Setup:
+    start = find_start_state(run, commands, window)
+    # Reading a trace is slower than simulating, so gossip is left to chance long after the fault has begun.
+    traced_us = min(window.known_us, fault.at_us + estimate_quick_duration_us(start.policy, len(start.nodes)) // 2)
+    gossip, timeouts = _read_trace(run, window._replace(known_us=traced_us), load_trace)
+    lines = list_window_commands(run, commands, window, start.policy)
+    origins = [
+        LineOrigin(line.requested.canonical(), run.election_before(line.at_us).node, line.fault_id) for line in lines
+    ]
+    plan = Reenactment(
+        start_us=window.start_us,
+        opens_at_us=fault.at_us,
+        steered_until_us=window.known_us,
+        end_us=window.end_us,
+        start=start,
+        origins=tuple(origins),
+        elections=find_election_cues(run, window, start.policy.raft, timeouts),
+        gossip=gossip,
+    )
+    setup = Setup(
+        seed=0,
+        nodes=len(start.nodes),
+        steps=1,
+        fault_kinds=(),
+        schedule=(),
+        injected_bugs=bugs_in(start.policy),
+        clients=LabSpec().clients,
+        uniform_environment=True,
+        script=tuple(format_timed_command((line.at_us, line.command)) for line in lines),
+        keep_going=True,
+        reenactment=plan,
+    )
+    check_setup(setup)
+    return setup
+
+
+def _read_trace(run: LiveRun, window: Window, load_trace: LoadTrace | None) -> tuple[GossipCues, list[Timeout]]:
+    recorded = None
+    if load_trace is not None:
+        recorded = load_trace(run.to_host_time(window.start_us), run.to_host_time(window.known_us))
+    if recorded is None:
+        return GossipCues(), []
+    reader = TraceReader(run, recorded, window)
+    return reader.find_gossip_cues(), reader.list_timeouts()
