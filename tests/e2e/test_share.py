@@ -17,6 +17,7 @@ import psutil
 import pytest
 
 from tests.architecture.source import CHECKOUT
+from tests.cluster.supervisor.labs import read_descendants
 from tests.e2e.terminal import Terminal
 from tests.installations import install_wheel
 from tests.programs import needs
@@ -80,8 +81,9 @@ async def test_lab_and_its_replay_are_mirrored_and_store_no_token(terminal: Term
     token = urlsplit(url).fragment
     terminal.until("✓ QUORUM  1 of 1")
     terminal.press("y")
-    for process in psutil.Process(terminal.shell).children(recursive=True):
-        assert token not in repr((process.cmdline(), process.environ()))
+    exposed = read_descendants(terminal.shell, lambda process: (process.cmdline(), process.environ()))
+    assert exposed
+    assert token not in repr(exposed)
     await watch_until_quit(terminal, url, "✓ QUORUM  1 of 1")
     assert files_containing(runtime, token) == []
     await watch_until_quit(terminal, start_shared(terminal, runtime, "replay", recording), "REPLAY")
@@ -95,7 +97,8 @@ async def test_kill_leaves_no_listener_or_child(terminal: Terminal, runtime: Pat
         (dashboard,) = psutil.Process(terminal.shell).children()
         children = dashboard.children(recursive=True)
         assert children
-        assert not [each for child in children for each in child.net_connections() if each.laddr.port == port]
+        sockets = read_descendants(dashboard.pid, psutil.Process.net_connections)
+        assert not [each for held in sockets.values() for each in held if each.laddr.port == port]
         os.kill(dashboard.pid, signal.SIGKILL)
         assert await client.wait_for_close() != CloseCode.ENDED
     await asyncio.to_thread(terminal.wait_for, lambda: not any(map(is_running, children)))

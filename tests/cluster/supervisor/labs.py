@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TypeVar
 
 import msgspec
+import psutil
 
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND
@@ -161,7 +162,11 @@ class ProcessWatcher:
     """Watches a set of running processes for their exit, using pidfds."""
 
     def __init__(self, pids: list[int]) -> None:
-        self._handles = {pid: open_pidfd(pid) for pid in pids}
+        self._handles = {}
+        for pid in pids:
+            with suppress(ProcessLookupError):  # a short-lived child has exited since it was listed
+                self._handles[pid] = open_pidfd(pid)
+        assert self._handles or not pids, "all processes had exited before they were watched"
 
     async def all_gone(self, within_s: float = DEADLINE_S) -> None:
         left = await asyncio.get_running_loop().run_in_executor(None, self.still_there, within_s)
@@ -183,6 +188,15 @@ class ProcessWatcher:
     def close(self) -> None:
         for handle in self._handles.values():
             os.close(handle)
+
+
+def read_descendants(pid, read):
+    """Return `read(process)` by pid for each descendant, except those that exit while they are read."""
+    values = {}
+    for process in psutil.Process(pid).children(recursive=True):
+        with suppress(psutil.NoSuchProcess, FileNotFoundError, ProcessLookupError):
+            values[process.pid] = read(process)
+    return values
 
 
 def parent_of(pid: int) -> int:

@@ -18,7 +18,7 @@ from cluster.external.sim.runtimes.choice import resolve_native
 from cluster.external.sim.runtimes.process import NodeProcess
 from cluster.external.sim.runtimes.turns import NodeHung
 from tests.architecture.source import CHECKOUT
-from tests.cluster.supervisor.labs import ProcessWatcher
+from tests.cluster.supervisor.labs import ProcessWatcher, read_descendants
 from tests.cluster.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import environment
 from tests.programs import needs, require
@@ -169,9 +169,9 @@ def test_nothing_outlives_sigkill(tmp_path, counter):
     with subprocess.Popen(command, cwd=tmp_path, env=variables, stdout=subprocess.PIPE) as simulator:
         try:
             assert simulator.stdout.read(1) == b"x"
-            descendants = psutil.Process(simulator.pid).children(recursive=True)
-            assert [each.name() for each in descendants].count("node") == 2
-            watcher = ProcessWatcher([each.pid for each in descendants])
+            names = read_descendants(simulator.pid, psutil.Process.name)
+            assert list(names.values()).count("node") == 2
+            watcher = ProcessWatcher(list(names))
         finally:
             simulator.kill()
     assert watcher.still_there() == []

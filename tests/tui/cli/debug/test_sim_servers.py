@@ -21,7 +21,7 @@ import faultline
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.repros import dependencies
 from cluster.external.sim.search import determinism
-from tests.cluster.supervisor.labs import ProcessWatcher
+from tests.cluster.supervisor.labs import ProcessWatcher, read_descendants
 from tests.cluster.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import environment
 from tests.programs import needs
@@ -347,10 +347,10 @@ def test_killed_sweep_leaves_no_process_or_file(tmp_path):
     with subprocess.Popen(command, env=environment(tmp_path, TMPDIR=str(temporary)), stdout=subprocess.PIPE) as sweep:
         try:
             assert any(b"elected leader" in line for line in sweep.stdout)
-            descendants = psutil.Process(sweep.pid).children(recursive=True)
-            assert [each.name() for each in descendants].count("etcd") == 3
+            names = read_descendants(sweep.pid, psutil.Process.name)
+            assert list(names.values()).count("etcd") == 3
             assert list(temporary.iterdir())
-            watcher = ProcessWatcher([each.pid for each in descendants])
+            watcher = ProcessWatcher(list(names))
         finally:
             sweep.kill()
     assert watcher.still_there() == []

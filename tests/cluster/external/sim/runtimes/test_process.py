@@ -138,7 +138,7 @@ def test_busy_nodes_do_not_outlive_the_simulator(tmp_path, signum):
         try:
             assert spinning.read(3) == b"xxx"
             descendants = psutil.Process(simulator.pid).children(recursive=True)
-            watcher = ProcessWatcher([process.pid for process in descendants if process.name() != "ps"])
+            watcher = ProcessWatcher([process.pid for process in descendants])
         finally:
             simulator.send_signal(signum)
     assert len(descendants) >= 5
