@@ -10,7 +10,7 @@ from typing import Final
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import ProtocolError, UsageError
-from cluster.core.types import is_node_id
+from cluster.core.types import Micros, is_node_id
 from cluster.session.recording import Recording
 from cluster.telemetry.events import LabOpened
 from cluster.telemetry.traffic import KIND_USER_NODES

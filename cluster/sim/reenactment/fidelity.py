@@ -165,9 +165,8 @@ def _describe_violations(run: LiveRun, trial: Trial) -> list[str]:
         if name not in trial.violated_checks:
             outcome = "does not" if trial.difference is None else "may not"
             sentences.append(f"The live run violated '{display_check(name)}', and that {outcome} recur here.")
-    for name in trial.violated_checks:
-        if name not in live:
-            sentences.append(f"The simulation violates '{display_check(name)}', which was not reported live then.")
+    only_simulated = [display_check(name) for name in trial.violated_checks if name not in live]
+    sentences += [f"The simulation violates '{name}', which was not reported live then." for name in only_simulated]
     return sentences
 
 

@@ -20,12 +20,13 @@ from cluster.sim.reenactment.live_run import LiveRun, get_time
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 
-# A fault ends a little after its deadline. Within this share, "for 2s" is kept, because the operator knows it as that.
-_DURATION_TOLERANCE: Final = 0.02
+# A fault ends a little after its deadline. Within these limits, "for 2s" is kept, as the operator typed it.
+_DURATION_TOLERANCE: Final = 0.05
+_DURATION_TOLERANCE_US_MAX: Final[Micros] = 100 * MS
 # The journal has only the time at which a command completed. Its first effect is at most this much earlier.
 _COMPLETION_US_MAX: Final[Micros] = SECOND
 # Something else ended these faults, and will do so again.
-_ENDED_INDIRECTLY: Final = (e.ENDED_BY_CRASH, e.ENDED_BY_FORGET, e.ENDED_WITH_LAB)
+_ENDED_INDIRECTLY: Final = (e.ENDED_BY_CRASH, e.ENDED_BY_FORGET)
 _CopiedCommand = model.Forget | model.Get | model.Put | model.SetSetting | model.Timeout | model.Workload
 
 
@@ -46,9 +47,8 @@ class LiveCommand(msgspec.Struct, frozen=True):
 def list_commands(run: LiveRun, *, includes_startup: bool) -> list[LiveCommand]:
     """List the commands in time order. With `includes_startup`, a crash lasts until the new process is serving."""
     commands = [*_list_faults(run, includes_startup), *_list_tunings(run), *_list_completed(run)]
-    for rumour in run.find(e.RumourLearned):
-        if rumour.node == rumour.origin:
-            commands.append(LiveCommand.without_roles(rumour.at_us, model.Rumour(rumour.text, rumour.node)))
+    rumours = [each for each in run.find(e.RumourLearned) if each.node == each.origin]
+    commands += [LiveCommand.without_roles(each.at_us, model.Rumour(each.text, each.node)) for each in rumours]
     return sorted(commands, key=get_time)
 
 
@@ -71,19 +71,26 @@ def _list_faults(run: LiveRun, includes_startup: bool) -> Iterator[LiveCommand]:
         if isinstance(command, model.Wipe):
             yield LiveCommand(fault.at_us, command, requested, fault.id, fault.at_us)
         elif isinstance(command, model.Fault):
-            planned_us = model.active_duration_us(command)
-            until_us = fault.at_us + planned_us
+            planned_until_us = fault.at_us + model.active_duration_us(command)
+            planned = LiveCommand(fault.at_us, command, requested, fault.id, planned_until_us)
             end = ends.get(fault.id)
-            if end is not None and end.reason != e.ENDED_WITH_LAB:
-                until_us = end.at_us
-            if end is not None and end.reason not in _ENDED_INDIRECTLY:
-                if includes_startup and isinstance(command, model.Crash):
-                    until_us = _find_startup_end(run, fault, end)
-                actual_us = until_us - fault.at_us
-                if abs(actual_us - planned_us) > planned_us * _DURATION_TOLERANCE:
-                    command = with_duration(command, actual_us)
-                    requested = with_duration(requested, actual_us)
-            yield LiveCommand(fault.at_us, command, requested, fault.id, until_us)
+            if end is None or end.reason == e.ENDED_WITH_LAB:
+                yield planned
+            elif end.reason in _ENDED_INDIRECTLY:
+                yield replace(planned, until_us=end.at_us)
+            elif includes_startup and isinstance(command, model.Crash):
+                yield _with_end(planned, _find_startup_end(run, fault, end))
+            else:
+                yield _with_end(planned, end.at_us)
+
+
+def _with_end(fault: LiveCommand, until_us: Micros) -> LiveCommand:
+    tolerance_us = min((fault.until_us - fault.at_us) * _DURATION_TOLERANCE, _DURATION_TOLERANCE_US_MAX)
+    if abs(until_us - fault.until_us) <= tolerance_us:
+        return replace(fault, until_us=until_us)
+    command = with_duration(fault.command, until_us - fault.at_us)
+    requested = with_duration(fault.requested, until_us - fault.at_us)
+    return replace(fault, command=command, requested=requested, until_us=until_us)
 
 
 def _parse_requested(fault: e.FaultBegan, resolved: Command) -> Command:

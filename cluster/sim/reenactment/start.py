@@ -112,9 +112,8 @@ def list_window_commands(
     earlier: list[Command] = [model.Workload(DEFAULT_RATE)]  # the rate for `workload on`, if there was no other
     if rate != DEFAULT_RATE:
         earlier.append(model.Workload(rate))
-    for each in commands:
-        if each.at_us <= window.warm_us and isinstance(each.command, model.Workload | model.SetSetting):
-            earlier.append(each.command)
+    lasting = [each for each in commands if isinstance(each.command, model.Workload | model.SetSetting)]
+    earlier += [each.command for each in lasting if each.at_us <= window.warm_us]
     chosen = [LiveCommand.without_roles(window.start_us, command) for command in earlier]
 
     if learners := _find_membership(run, commands, window.warm_us).learners:
@@ -124,9 +123,8 @@ def list_window_commands(
         command = with_duration(_find_remaining_fault(run, fault, window.warm_us), fault.until_us - again_us)
         chosen.append(replace(fault, at_us=again_us, command=command, requested=command))
 
-    for each in commands:
-        if window.warm_us < each.at_us <= window.known_us and not isinstance(each.command, model.Reset):
-            chosen.append(each)
+    inside = [each for each in commands if window.warm_us < each.at_us <= window.known_us]
+    chosen += [each for each in inside if not isinstance(each.command, model.Reset)]
     return [_limit_rate(each) for each in chosen]
 
 

@@ -73,8 +73,8 @@ def list_windows(run: LiveRun, commands: Sequence[LiveCommand], fault: LiveComma
     calm_us = _list_calm_moments(run, commands, elections_us, fault.at_us, warm_up_us)
     healthy_us = [at_us for at_us in calm_us if not list_active_faults(commands, at_us)]
     # A start under a fault is the last resort, because it cannot reproduce what that fault has already done.
-    for warm_us in dict.fromkeys(healthy_us[-1:] + calm_us[-1:]):
-        windows.append(build(warm_us - warm_up_us, warm_us, is_late=True))
+    late_us = dict.fromkeys(healthy_us[-1:] + calm_us[-1:])
+    windows += [build(warm_us - warm_up_us, warm_us, is_late=True) for warm_us in late_us]
 
     quick = [window for window in windows if fault.at_us - window.start_us <= quick_us]
     if quick:

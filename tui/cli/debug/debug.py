@@ -167,7 +167,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     "--at-fault",
     type=click.IntRange(1),
     metavar="N",
-    help="With --what-if, the number of the fault to open at.  [default: the latest]",
+    help="Like --what-if, but open at fault N instead of the latest fault.",
 )
 @watch_option
 @invariant_option
@@ -215,8 +215,6 @@ def command(
     To branch a repro of your own system, also name its PROGRAM or server file. Otherwise nothing is started.
     """
     _check_program(program, target, live=live, has_state_options=bool(watches or invariants or param))
-    if at_fault and not what_if:
-        raise UsageError("--at-fault requires --what-if")
     is_interactive = not commands and not as_json and supports_full_screen()
     if not is_interactive:
         reject_share(share, "--do or --json")
@@ -249,15 +247,14 @@ def command(
     warning = ""
     lines: Sequence[ScriptLine] = ()
     recording_warnings: Sequence[RunWarning] = ()
-    if what_if:
+    if what_if or at_fault:
         _reject_options(ctx, "cannot be used with --what-if", ("what_if", "at_fault"))
         debugger = Debugger(_reenact(target, at_fault or 0), _write_output_file)
     elif _is_recording(target):
         _reject_options(ctx, "cannot be used with a recording")
         debugger, recording_warnings = _open_recording(Recording(target), target)
     elif target.isascii() and target.isdigit() and len(target) < 19:
-        for option in {"--for", "--rerun"}.intersection(list_given_options(ctx, allowed=("target",))):
-            print_error(f"{option}: ignored, because it does not apply to a seed", GOOD)
+        _warn_of_ignored_options(ctx)
         template = build_template(
             nodes=nodes,
             steps=steps,
@@ -299,15 +296,16 @@ def command(
             extra_json=extra_json,
         )
 
-    if isinstance(debugger, Debugger) and (plan := debugger.run.setup.reenactment) is not None:
-        if not is_interactive and not as_json:
-            print("\n".join(map(mask_controls, plan.fidelity)))
-        return run((), lambda: {"reenactment": {"faithful": plan.is_faithful, "fidelity": plan.fidelity}})
     if isinstance(debugger, Debugger):
-        return _debug_simulation(debugger, lines, run)
+        return _debug_simulation(debugger, lines, run, is_plain_text=not (is_interactive or as_json))
     return run(
         [each.text for each in recording_warnings], lambda: {"warnings": msgspec.to_builtins(recording_warnings)}
     )
+
+
+def _warn_of_ignored_options(ctx: click.Context) -> None:
+    for option in {"--for", "--rerun"}.intersection(list_given_options(ctx, allowed=("target",))):
+        print_error(f"{option}: ignored, because it does not apply to a seed", GOOD)
 
 
 def _check_program(program: Sequence[str], target: str, *, live: bool, has_state_options: bool) -> None:
@@ -319,12 +317,18 @@ def _check_program(program: Sequence[str], target: str, *, live: bool, has_state
         )
 
 
-def _debug_simulation(debugger: Debugger, lines: Sequence[ScriptLine], run: _RunDebugger) -> int:
+def _debug_simulation(
+    debugger: Debugger, lines: Sequence[ScriptLine], run: _RunDebugger, *, is_plain_text: bool
+) -> int:
     """Call `run`, and then report what the current branch did not run. `lines` is empty for a repro."""
     from cluster.commands.script import parse_script_lines
     from tui.cli.debug.script_debug import derive_script_exit_code, format_notices, preview_run, report_branch
 
     setup = debugger.run.setup
+    if (plan := setup.reenactment) is not None:
+        if is_plain_text:
+            print("\n".join(map(mask_controls, plan.fidelity)))
+        return run((), lambda: {"reenactment": {"faithful": plan.is_faithful, "fidelity": plan.fidelity}})
     if setup.script and not lines:
         lines = parse_script_lines("\n".join(setup.script))
     code = run(format_notices(preview_run(setup, lines)), lambda: report_branch(debugger.run, lines).document())
