@@ -94,7 +94,7 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect
     parsed: list[ScriptLine] = []
     errors: list[str] = []
     for number, line in enumerate(lines, 1):
-        if not normalize_characters(_without_comment(line)).strip():
+        if not normalize_characters(without_comment(line)).strip():
             continue
         try:
             parsed.append(ScriptLine(number, *_parse_commented_line(line, dialect)))
@@ -177,7 +177,7 @@ def _nodes_added(command: BaseCommand) -> tuple[NodeId, ...]:
     return (command.node,) if isinstance(command, Replace) else ()
 
 
-def _without_comment(line: str) -> str:
+def without_comment(line: str) -> str:
     """Strip a comment, which starts with `#` at the line start or after a space. Keep a fault ID, as in `heal #3`."""
     comment = _COMMENT.search(normalize_characters(line))
     return line[: comment.start()] if comment is not None else line
@@ -188,7 +188,7 @@ def _parse_commented_line(line: str, dialect: Dialect) -> tuple[Micros, Command]
 
     Only the grammar knows whether a quote opens a pattern: in `put size 5" # or 6"`, it is part of the value.
     """
-    command = _without_comment(line)
+    command = without_comment(line)
     try:
         return _parse_line(command, dialect)
     except UnclosedQuote:

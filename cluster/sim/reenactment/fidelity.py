@@ -158,7 +158,7 @@ def _describe_suspicions(run: LiveRun, trial: Trial) -> list[str]:
 
 
 def _describe_violations(run: LiveRun, trial: Trial) -> list[str]:
-    statuses = run.find(e.CheckStatusChanged, trial.window.warm_us)
+    statuses = run.find(e.CheckStatusChanged)
     live = dict.fromkeys(status.check_name for status in statuses if status.state == "violated")
     sentences = []
     for name in live:
@@ -166,7 +166,7 @@ def _describe_violations(run: LiveRun, trial: Trial) -> list[str]:
             outcome = "does not" if trial.difference is None else "may not"
             sentences.append(f"The live run violated '{display_check(name)}', and that {outcome} recur here.")
     only_simulated = [display_check(name) for name in trial.violated_checks if name not in live]
-    sentences += [f"The simulation violates '{name}', which was not reported live then." for name in only_simulated]
+    sentences += [f"The simulation violates '{name}', which the live run did not report." for name in only_simulated]
     return sentences
 
 

@@ -8,13 +8,15 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
-from cluster.commands import display_command
+from cluster.commands import Command, display_command, model
+from cluster.commands.script import without_comment
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.sim.reenactment.live_commands import list_commands
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.start import DEFAULT_RATE, find_profile_policy, list_tuning_changes
 from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.text.escaping import escape_controls
 
 
@@ -24,7 +26,7 @@ def format_script(events: Sequence[Event]) -> str:
     options = _list_options(run.lab)
     if not run.elections:
         raise UsageError("the cluster has not elected a leader, and a script's times count from that moment")
-    commands = list_commands(run, includes_startup=False)
+    commands = [each for each in list_commands(run, includes_startup=False) if not _is_automatic(each.command)]
     if not commands:
         raise UsageError("this run has no command to save")
     lines = [
@@ -33,8 +35,15 @@ def format_script(events: Sequence[Event]) -> str:
     ]
     for each in commands:
         at_us = max(0, each.at_us - run.elections[0].at_us)
-        lines.append(f"at {at_us / SECOND:.3f} {display_command(each.requested.canonical())}")
+        line = f"at {at_us / SECOND:.3f} {display_command(each.requested.canonical())}"
+        if without_comment(line) != line:
+            line = f"# Left out, because '#' starts a comment in a script: {line}"
+        lines.append(line)
     return "".join(f"{escape_controls(line)}\n" for line in lines)
+
+
+def _is_automatic(command: Command) -> bool:
+    return isinstance(command, model.Rumour) and command.text == STARTUP_RUMOUR
 
 
 def _list_options(lab: LabOpened) -> list[str]:

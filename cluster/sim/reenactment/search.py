@@ -149,12 +149,17 @@ def _build_setup(
         injected_bugs=bugs_in(start.policy),
         clients=LabSpec().clients,
         uniform_environment=True,
-        script=tuple(format_timed_command((line.at_us, line.command)) for line in lines),
+        script=tuple(map(_format_line, lines)),
         keep_going=True,
         reenactment=plan,
     )
     check_setup(setup)
     return setup
+
+
+def _format_line(line: LiveCommand) -> str:
+    """In a value or a rumor, a space before `#` would start a comment, so an underscore separates them."""
+    return format_timed_command((line.at_us, line.command)).replace(" #", " _#")
 
 
 def _read_trace(run: LiveRun, window: Window, load_trace: LoadTrace | None) -> tuple[GossipCues, list[Timeout]]:
