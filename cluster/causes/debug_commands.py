@@ -15,13 +15,13 @@ import msgspec
 from cluster.causes.pattern_parser import NUMBER_PATTERN, WordReader, read_pattern, read_targets, split_line
 from cluster.causes.patterns import Pattern, Targets
 from cluster.causes.protocol_set import ProtocolSet
-from cluster.commands import Command, parse
+from cluster.commands import Command, model, parse
 from cluster.commands.dialect import Dialect
 from cluster.commands.grammar import UnknownVerb
 from cluster.commands.quantities import is_unit, parse_duration
 from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
-from cluster.core.types import Micros
+from cluster.core.types import SECOND, Micros
 
 EXPORT_FORMATS: Final = ("shiviz", "chrome", "mermaid", "svg", "html")
 ALIASES: Final = {
@@ -36,6 +36,11 @@ ALIASES: Final = {
     "inspect": "pdb",
     "gdb": "pdb",
 }
+# With fewer than five reruns of each side, chance could explain even the clearest difference.
+QUESTION_SEEDS_MIN: Final = 5
+QUESTION_SEEDS_MAX: Final = 50
+_FAULT_DURATION_MAX_US: Final = 60 * SECOND  # in a question, whose branch must fit in the debugger's memory
+_SEEDS_CLAUSE = re.compile(r"\sseeds\s+([0-9]{1,9})\s*\Z", re.IGNORECASE)
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
 
@@ -118,9 +123,16 @@ class Drop(msgspec.Struct, frozen=True):
 
 
 class DropFault(msgspec.Struct, frozen=True):
-    """Rerun the user's program without the fault that has this ID."""
+    """Rerun without the fault that has this ID. In a question, 0 means the current fault."""
 
     fault_id: int
+
+
+class ResizeFault(msgspec.Struct, frozen=True):
+    """Rerun with another duration for the fault that has this ID. In a question, 0 means the current fault."""
+
+    fault_id: int
+    duration_us: Micros
 
 
 class DelayMessage(msgspec.Struct, frozen=True):
@@ -134,6 +146,19 @@ class LabCommand(msgspec.Struct, frozen=True):
     """Execute a lab command at the current step."""
 
     command: Command
+
+
+Change = Drop | DelayMessage | DropFault | ResizeFault | LabCommand
+
+
+class WhatIf(msgspec.Struct, frozen=True):
+    """Compare reruns with and without `change`, or list the usual questions if it is None.
+
+    `seeds` is the number of reruns of each side. If it is 0, the length of the reruns decides.
+    """
+
+    change: Change | None = None
+    seeds: int = 0
 
 
 class Continue(msgspec.Struct, frozen=True):
@@ -210,6 +235,7 @@ DebuggerCommand = (
     | Branches
     | Undo
     | Compare
+    | WhatIf
     | Save
     | Blame
     | ExportSteps
@@ -379,13 +405,60 @@ def _read_message_id(line: WordReader) -> int:
     return int(message_id[1])
 
 
-def _read_drop(line: WordReader, protocols: ProtocolSet) -> Drop | DropFault:
-    if not (protocols.has_user_nodes and line.accept("fault")):
-        return Drop(_read_message_id(line) if line.next_word else 0)
+def _read_drop(line: WordReader) -> Drop | DropFault:
+    if line.accept("fault"):
+        return DropFault(_read_fault_id(line))
+    return Drop(_read_message_id(line) if line.next_word else 0)
+
+
+def _read_fault_id(line: WordReader) -> int:
     word = line.take("the number of a fault")
     if not NUMBER_PATTERN.match(number := word.text.removeprefix("#")):
         raise invalid_word(word, "the number of a fault")
-    return DropFault(int(number))
+    return int(number)
+
+
+def _read_what_if(line: WordReader, protocols: ProtocolSet) -> WhatIf:
+    if not line.accept("if"):
+        raise invalid_word(line.take("'if'"), "'if'")
+    indent = " " * (line.column - 1)  # keeps the columns in error messages right
+    text = indent + line.take_rest()
+    seeds = 0
+    if clause := _SEEDS_CLAUSE.search(text):
+        seeds = int(clause[1])
+        text = text[: clause.start()]
+        if not QUESTION_SEEDS_MIN <= seeds <= QUESTION_SEEDS_MAX:
+            raise UsageError(f"a question needs {QUESTION_SEEDS_MIN} to {QUESTION_SEEDS_MAX} seeds, not {seeds}")
+    if not text.strip():
+        return WhatIf()
+    return WhatIf(_parse_change(text, protocols), seeds)
+
+
+def _parse_change(text: str, protocols: ProtocolSet) -> Change:
+    line = WordReader(text, split_line(text, protocols))
+    expected = "a change, such as 'drop fault', 'fault lasts 100ms', 'drop m906' or 'set pre_vote off'"
+    if line.remaining_words == ["drop", "fault"]:
+        return DropFault(0)
+    if line.accept("fault"):
+        return _read_resize(line)
+    if command_name(text) in ("drop", "delay", "set", "tune"):
+        change = parse_command(text, protocols)
+        match change:
+            case Drop() | DropFault() | DelayMessage() | LabCommand(model.SetSetting() | model.Tune(changes=[_, *_])):
+                return change
+    raise invalid_word(line.take(expected), expected)
+
+
+def _read_resize(line: WordReader) -> ResizeFault:
+    fault_id = 0 if line.next_word == "lasts" else _read_fault_id(line)
+    if not line.accept("lasts"):
+        raise invalid_word(line.take("'lasts'"), "'lasts'")
+    expected = f"a duration of up to {_FAULT_DURATION_MAX_US // SECOND}s, such as 100ms"
+    word = line.take(expected)
+    duration_us = parse_duration(word.text + line.take_rest())  # `100 ms`
+    if duration_us is None or not 0 < duration_us <= _FAULT_DURATION_MAX_US:
+        raise invalid_word(word, expected)
+    return ResizeFault(fault_id, duration_us)
 
 
 def _read_delay(line: WordReader) -> DelayMessage:
@@ -431,7 +504,8 @@ _PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]]
     "why": _read_why,
     "show": _read_show,
     "requests": lambda line, protocols: ListRequests(line.take_rest()),
-    "drop": _read_drop,
+    "drop": lambda line, protocols: _read_drop(line),
+    "what": _read_what_if,
     "delay": lambda line, protocols: _read_delay(line),
     "branches": lambda line, protocols: Branches(),
     "branch": lambda line, protocols: Branches(line.take("").text if line.next_word else ""),

@@ -45,6 +45,9 @@ from cluster.telemetry.input_kinds import COMMAND, DISK, REQUEST, TIMER
 LISTED_MATCHES_MAX: Final = 10  # matches that `find` lists; the rest are only counted
 _SEARCH_BATCH_STEPS: Final = 1_000  # a search simulates this many more steps each time it finds nothing
 NO_PROTOCOL_EVENT_TEXT: Final = "no protocol event at this step (only client, timer or disk activity)"
+QUESTIONS_UNSUPPORTED_TEXT: Final = (
+    "'what if' needs a simulated run of the built-in cluster: a seed, a repro, or a recording with --what-if"
+)
 # How an error message describes an input that is not a message, as in "m12 is a timer on n1".
 _NON_MESSAGE_INPUT_PHRASES: Final = {
     TIMER: "a timer on",
@@ -70,8 +73,8 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
         matches: The search results in `text`, as data.
         first_ui_line: The index of the first line of `text` that the UI displays. The UI's sequence diagram already
             shows what the earlier lines say.
-        conclusion: The conclusion of a `why` answer, or "". It is also the first line of `text`. The other lines are
-            then in time order, whereas `reasons` always starts with the explained event.
+        conclusion: The conclusion of `why`, `compare` or `what if`, or "". It is also the first line of `text`. The
+            other lines of `why` are then in time order, whereas `reasons` always starts with the explained event.
     """
 
     step: int
@@ -166,6 +169,8 @@ class ReadOnlyDebugger(Generic[RunT]):
             return "this reruns the servers, so it needs a repro and the server file: faultline debug REPRO FILE.toml"
         if isinstance(command, debug_commands.OpenPdb):
             return "pdb reruns the program, so it needs a repro and the program: faultline debug REPRO PROGRAM"
+        if isinstance(command, debug_commands.WhatIf):
+            return QUESTIONS_UNSUPPORTED_TEXT
         if self.read_only_reason:
             return self.read_only_reason
         if isinstance(command, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):

@@ -101,6 +101,10 @@ class FaultTable:
     def __contains__(self, fault_id: object) -> bool:
         return fault_id in self._faults
 
+    @property
+    def next_id(self) -> int:
+        return self._last_id + 1
+
     def active(self) -> tuple[ActiveFault, ...]:
         """Return all faults, oldest first."""
         return tuple(self._faults.values())
@@ -207,6 +211,11 @@ class FaultTable:
         self._update_deadline()
         self._bump_plan_version(fault)
         return fault
+
+    def update(self, fault: ActiveFault) -> None:
+        """Replace the active fault that has the same id and the same plan."""
+        self._faults[fault.id] = fault
+        self._update_deadline()
 
     def _now_or_freeze_time(self, now: Micros) -> Micros:
         """Return the time at which the current freeze began, or `now` if the lab is not frozen."""

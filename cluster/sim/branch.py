@@ -16,6 +16,7 @@ from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.check.violation import Violation
 from cluster.commands import display_command
 from cluster.core.errors import UsageError
+from cluster.core.policy import Policy
 from cluster.core.types import Micros, NodeId
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.run_checker import RunListener
@@ -120,6 +121,10 @@ class Branch:
         simulation = SteppedRun(self.setup)
         simulation.advance(step)
         return simulation.world
+
+    def policy_at(self, step: int) -> Policy:
+        """Return the settings that were in force at a step that has been simulated."""
+        return self._stepped_run.world.tuner.policy_at(self.at_us(step))
 
     def finish(self) -> None:
         """Simulate to the end of the run."""

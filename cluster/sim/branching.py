@@ -86,17 +86,24 @@ class BranchingDebugger(ReadOnlyDebugger[RunT], ABC):
 
         `detail` is extra text for the answer that announces the branch.
         """
+        return self._enter_new_branch(self._fork(self._choose_branch_name(), action), detail)
+
+    def _choose_branch_name(self) -> str:
         name = next((letter for letter in ascii_lowercase[:BRANCHES_MAX] if letter not in self.branches), "")
         if not name:
             raise UsageError(f"cannot create another branch: the limit is {BRANCHES_MAX}")
-        branch = self._branches[name] = self._fork(name, action)
+        return name
+
+    def _enter_new_branch(self, branch: RunT, detail: str) -> CommandResult:
+        self._branches[branch.name] = branch
         self._switch_branch(branch, branch.fork_step)
         return self._build_result(
-            f"branch {name} (from {branch.parent} at step {self.step}): {branch.branch_command}{detail}"
+            f"branch {branch.name} (from {branch.parent} at step {self.step}): {branch.branch_command}{detail}"
         )
 
     def _switch_branch(self, branch: RunT, step: int) -> None:
         self._last_steps[self.run.name] = self.step
+        branch.advance_to(step)  # the branch of a question is not simulated until it is needed
         self.run = branch
         self.step = step
 
@@ -136,8 +143,9 @@ class BranchingDebugger(ReadOnlyDebugger[RunT], ABC):
                 "or injecting a fault (such as 'crash leader')"
             )
         comparison = self._compare_with(self._get_branch(other))
-        answer = self._build_result(*comparison.divergence, *comparison.consequences)
-        return msgspec.structs.replace(answer, first_ui_line=len(comparison.divergence))
+        answer = self._build_result(comparison.conclusion, *comparison.divergence, *comparison.consequences)
+        first_ui_line = 1 + len(comparison.divergence) if comparison.divergence else 0
+        return msgspec.structs.replace(answer, first_ui_line=first_ui_line, conclusion=comparison.conclusion)
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
         **ReadOnlyDebugger.handlers,

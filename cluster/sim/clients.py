@@ -91,6 +91,9 @@ class Client:
         self._operation_began_us: Micros = 0
         self._workload_version: int | None = None  # increases with every `set_workload`
 
+    def reseed(self, seed: int) -> None:
+        self._rng.reseed(seed)
+
     def _sample_lease_reads_only(self) -> bool:
         """Decide whether to send nothing but lease reads. The first client never does, so that some client writes."""
         rng = SeededRng(self._world.setup.seed, "lease reads", self.number)

@@ -1,4 +1,4 @@
-"""The debugger for simulated runs: extends `BranchingDebugger` with `blame` and `save`.
+"""The debugger for simulated runs: extends `BranchingDebugger` with `blame`, `what if` and `save`.
 
 `blame` finds the step at which an injected bug causes a violation.
 """
@@ -18,15 +18,21 @@ from cluster.causes.gossip.claims import KeyChanged
 from cluster.causes.reasons import Reason, render_reasons, shorten_chain
 from cluster.causes.step_claims import claims_at_step, writes_submitted_at
 from cluster.commands import model
+from cluster.commands.settings import SAFEGUARDS
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.sim.blame import can_blame, find_culprit_step
 from cluster.sim.branch import Branch
-from cluster.sim.branching import BranchingDebugger
-from cluster.sim.comparison import Comparison, compare_branches, describe_final_state
+from cluster.sim.branching import BRANCHES_MAX, BranchingDebugger
+from cluster.sim.comparison import Comparison, compare_branches, compare_reenactments, describe_final_state
 from cluster.sim.environment import sample_environment
 from cluster.sim.node_contents import PART_DESCRIBERS, describe_node_part
 from cluster.sim.overrides import Override, StepAction, format_override
+from cluster.sim.questions.answer import Answer
+from cluster.sim.questions.chart import format_answer
+from cluster.sim.questions.menu import build_menu
+from cluster.sim.questions.question import Question, build_question
+from cluster.sim.questions.reruns import answer_question
 from cluster.sim.repro import build_repro
 from cluster.sim.repro import encode_repro as repro_written
 from cluster.sim.setup import Setup
@@ -36,6 +42,13 @@ from cluster.text.escaping import quote_path
 BLAME_HINT: Final = "Run 'blame' to find the step where an injected bug takes effect."
 
 
+class QuestionResult(CommandResult, frozen=True, kw_only=True):
+    """The result of `what if`. The branch `new_branch` has the changed run that the answer shows."""
+
+    what_if: Answer
+    new_branch: str
+
+
 class Debugger(BranchingDebugger[Branch]):
     """Debugs one simulated run and its branches. `write(name, data)` must write a file atomically."""
 
@@ -43,6 +56,8 @@ class Debugger(BranchingDebugger[Branch]):
         super().__init__(Branch("a", setup), write)
         if setup.reenactment is not None:
             self.step = self.run.step_at(setup.reenactment.opens_at_us) or 0
+        # The UI layer substitutes a faster function with the same results, which needs processes.
+        self.answer_question: Callable[[Question], Answer] = answer_question
 
     def run_final_checks(self) -> None:
         """Run a script to its end, so that a missed expectation is reported even if no command reached it."""
@@ -73,6 +88,8 @@ class Debugger(BranchingDebugger[Branch]):
         outcome = self.run.outcome()
         violation = outcome.violation
         if violation is None:
+            if self.run.setup.reenactment is not None:
+                raise NotReached("no violation to analyze in this simulation, whose clients differ from the live ones")
             raise NotReached(f"no violation to analyze: all invariants hold for {self.run.steps_available:,} steps")
         blame = find_culprit_step(self.run.setup, violation.check_name, self.run.violation_step)
         self.step = self.run.violation_step
@@ -112,11 +129,58 @@ class Debugger(BranchingDebugger[Branch]):
         override = format_override(Override(self.step + 1, action))
         kept = [line for line in self.run.setup.overrides if int(line.split()[1]) <= self.step + 1]
         setup = msgspec.structs.replace(self.run.setup, overrides=(*kept, override))
+        match action:
+            case debug_commands.LabCommand(model.SetSetting(setting=setting)) if setting in SAFEGUARDS:
+                # The safeguard's own check would end the run before any consequence could be seen.
+                setup = msgspec.structs.replace(setup, keep_going=True)
         branch = Branch(name, setup, self.run.name, self.step)
         branch.advance_to(self.step + 1)
         return branch
 
+    def _drop_fault(self, request: debug_commands.DropFault) -> CommandResult:
+        question = build_question(self.run, self.step, request)
+        assert question.fault is not None, "the question is about a fault"
+        setup = question.build_setup([*question.later, question.change])
+        branch = Branch(self._choose_branch_name(), setup, self.run.name, question.fork_step)
+        return self._enter_new_branch(branch, f", {question.fault.text}")
+
+    def _what_if(self, request: debug_commands.WhatIf) -> CommandResult:
+        if request.change is None:
+            return self._build_result(*build_menu(self.run, self.step).format())
+        return self.ask(request.change, request.seeds)
+
+    def ask(self, change: debug_commands.Change, seeds: int = 0) -> QuestionResult:
+        """Answer a question. Stay in the current branch, so that the next question is about the same run."""
+        if isinstance(change, debug_commands.Drop | debug_commands.DelayMessage) and not change.message_id:
+            change = msgspec.structs.replace(change, message_id=self._next_message())
+        question = build_question(self.run, self.step, change, seeds)
+        name = self._choose_branch_name()
+        answer = self.answer_question(question)
+        setup = msgspec.structs.replace(self.run.setup, overrides=answer.overrides, keep_going=True)
+        self._branches.pop(name, None)
+        self._branches[name] = Branch(name, setup, self.run.name, question.fork_step)
+        self._last_steps[name] = question.fork_step + 1
+        return QuestionResult(
+            step=self.step,
+            at_us=self.run.at_us(self.step),
+            branch=self.run.name,
+            text=(*format_answer(answer), f"To step through the changed run or to save it, first run 'branch {name}'."),
+            conclusion=answer.sentence,
+            what_if=answer,
+            new_branch=name,
+        )
+
+    def _choose_branch_name(self) -> str:
+        """At the limit, reuse the name of the oldest branch that a question made and the user never opened."""
+        if len(self.branches) == BRANCHES_MAX:
+            for branch in self.branches.values():
+                if branch.steps_available < branch.fork_step:
+                    return branch.name
+        return super()._choose_branch_name()
+
     def _compare_with(self, base: Branch) -> Comparison:
+        if base.setup.reenactment is not None:
+            return compare_reenactments(base, self.run)
         # After the branches diverge, they assign the same random numbers to different messages.
         note = (
             "Note: the branches share one random number sequence, so once they diverge, message latencies also differ."
@@ -132,6 +196,8 @@ class Debugger(BranchingDebugger[Branch]):
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
         **BranchingDebugger.handlers,
         debug_commands.LabCommand: _apply_command,
+        debug_commands.DropFault: _drop_fault,
+        debug_commands.WhatIf: _what_if,
         debug_commands.Save: _save,
         debug_commands.Why: _why_with_hint,
         debug_commands.Blame: _blame,

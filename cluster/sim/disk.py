@@ -73,6 +73,9 @@ class Disk:
         if not self._pending_stages and not self._is_held_by_fault:
             self._start_group_commit()
 
+    def reseed(self, seed: int) -> None:
+        self._rng.reseed(seed)
+
     def set_fault(self, mode: str, delay_us: Micros) -> None:
         """Set the fault mode: "ok", "slow", "hang" or "fail". Blocked writes continue when a hang or failure ends."""
         self._mode = mode

@@ -1,25 +1,35 @@
-"""Starts and ends the faults of a simulated cluster, and applies them to its hosts and links."""
+"""Starts and ends the faults of a simulated cluster, and applies them to its hosts and links.
+
+The debugger can *edit* a fault before it starts: leave it out, or give it another duration. The script was written for
+the unedited fault, so its `heal`, `undo`, `resume` or `restart` must neither cut an edited fault short nor end another
+fault in its place.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from cluster.commands import model
 from cluster.commands.roster import Roster
+from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.faults.effects import DISK
 from cluster.faults.fault_table import ActiveFault
 from cluster.faults.plan import NodeFault, partition_sides
 from cluster.sim.commands import SCHEDULE_ISSUER
 from cluster.sim.counters import name_fault_counter
-from cluster.telemetry.command_outcome import CommandResult
+from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import ENDED_BY_FORGET, FaultBegan, FaultEnded, FaultPlanChanged
 from cluster.telemetry.script.fault_lifecycle import FaultLifecycle
 from cluster.telemetry.script.preconditions import check_wipe
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
+
+_REPAIR_REASONS = ("healed", "undone")  # the values of `FaultEnded.reason` for a command that ends faults
 
 
 class FaultInjector(FaultLifecycle):
@@ -29,6 +39,14 @@ class FaultInjector(FaultLifecycle):
         super().__init__(world.active_faults)
         self._world = world
         self._repeated_heal_spares_repetitions = world.setup.script_revision > 2
+        self._edited_durations_us: dict[int, Micros] = {}  # by fault ID
+        self._unedited: dict[int, ActiveFault] = {}  # the edited faults as they would have been, until their repair
+
+    def edit(self, fault_id: int, duration_us: Micros) -> None:
+        """Set the duration of a fault that has not started. With 0, it is left out, but still uses up its ID."""
+        if fault_id < self.table.next_id:
+            raise UsageError(f"fault #{fault_id} has already started before step {self._world.steps + 1}")
+        self._edited_durations_us[fault_id] = duration_us
 
     def now_us(self) -> Micros:
         return self._world.now
@@ -46,6 +64,13 @@ class FaultInjector(FaultLifecycle):
         world = self._world
         world.trace_hasher.add((world.now, command.verb))
         fault = self.table.add(command, roster, "", issuer, world.now)
+        if (duration_us := self._edited_durations_us.get(fault.id)) is not None:
+            self._unedited[fault.id] = fault
+            if not duration_us:
+                self.table.end(fault.id)
+                return CommandResult(CommandOutcome.DONE, f"#{fault.id} was dropped in the debugger")
+            fault = replace(fault, command=replace(command, for_us=duration_us), until_us=world.now + duration_us)
+            self.table.update(fault)
         self._count_fault(command)
         if issuer != SCHEDULE_ISSUER:  # random faults often have no effect, and the user did not choose them
             self.effects.watch(fault)
@@ -58,6 +83,9 @@ class FaultInjector(FaultLifecycle):
     def wipe(self, command: model.Wipe, issuer: str) -> None:
         """Erase the disks of the command's targets. Raise `UsageError` if one of them is running."""
         world = self._world
+        if self._edited_durations_us.get(self.table.next_id) == 0:
+            self.table.allocate_id()
+            return
         check_wipe(command, [host.node for host in world.hosts.values() if host.replica is not None])
         world.trace_hasher.add((world.now, command.verb))
         for node in command.targets:
@@ -66,7 +94,32 @@ class FaultInjector(FaultLifecycle):
 
     def end(self, faults: Sequence[ActiveFault], reason: str) -> None:
         for fault in faults:  # one at a time, because saved runs depend on the order in which the nodes restart
-            super().end([fault], reason)
+            if reason in _REPAIR_REASONS:
+                self._unedited.pop(fault.id, None)
+            if not self._keeps_duration(fault, reason):
+                super().end([fault], reason)
+
+    def _release(self, kind: type[model.Pause | model.Crash], nodes: Sequence[NodeId], why: str) -> list[ActiveFault]:
+        for fault in self.table.active():
+            if isinstance(fault.command, kind) and self._keeps_duration(fault, why):
+                nodes = [node for node in nodes if node not in fault.targets]
+        return super()._release(kind, nodes, why)
+
+    def _keeps_duration(self, fault: ActiveFault, reason: str) -> bool:
+        # A repair between two steps is the final heal, or a command that the user typed after the edit.
+        return fault.id in self._edited_durations_us and reason in _REPAIR_REASONS and self._world.is_in_step
+
+    def find_newest(self, issuer: str) -> ActiveFault | None:
+        """Return the fault that the issuer's `undo` means. For a script, that is the same as without edits."""
+        if not self._world.is_in_step:
+            return self.table.newest_of(issuer)
+        faults = [fault for fault in self.table.active() if fault.id not in self._edited_durations_us]
+        faults += [fault for fault in self._unedited.values() if fault.until_us > self._world.now]
+        own = [fault for fault in faults if fault.client_name == issuer]
+        return max(own, key=lambda fault: fault.id, default=None)
+
+    def find_undoable(self, issuer: str) -> ActiveFault:
+        return self.find_newest(issuer) or super().find_undoable(issuer)
 
     def release_forgotten(self, nodes: tuple[NodeId, ...]) -> None:
         """End the crashes of nodes that have left the lab. They are not restarted."""

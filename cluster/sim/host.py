@@ -77,6 +77,8 @@ class Host:
         "_open_requests",
         "_paused_at_us",
         "_request_batch",
+        "_reseeded_with",
+        "_rng",
         "_timer_node_us",
         "_timer_sim_us",
         "_world",
@@ -121,6 +123,15 @@ class Host:
         self._backlog: list[ReplicaInput] = []
         self._request_batch: list[FromClient] = []
         self._open_requests: dict[int, Client] = {}
+        self._rng: SeededRng | None = None  # of the newest process
+        self._reseeded_with = 0
+
+    def reseed(self, seed: int) -> None:
+        """Give the disk, the process and all later processes other random values."""
+        self._reseeded_with = seed
+        self.disk.reseed(seed)
+        if self._rng is not None:
+            self._rng.reseed(seed)
 
     # ---- process lifecycle --------------------------------------------------------------------------------------
 
@@ -131,6 +142,9 @@ class Host:
         recovered = self.disk.recover()
         self.epoch += 1
         rng = SeededRng(setup.seed, "node", self.node, self.epoch)
+        self._rng = rng
+        if self._reseeded_with:
+            rng.reseed(self._reseeded_with)
         hard = recovered.hard
         entries = recovered.entries
         snapshot = recovered.snapshot

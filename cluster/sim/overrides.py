@@ -1,6 +1,14 @@
 """Overrides: debugger actions tied to one step of a run, such as `before 877 drop m906` or `before 700 crash n3`.
 
-`before 877 drop m906` drops message 906 just before step 877.
+`before 877 drop m906` drops message 906 just before step 877. Besides `drop`, `late` and lab commands, these
+actions exist:
+
+    drop fault 2          leave out fault #2, which has not started yet
+    fault 2 lasts 100ms   give it this duration, whatever ends it in the script
+    set pre_vote off      change a setting of all nodes at once
+    reseed 3              sample other latencies, timeouts and client operations from here on, but the same faults
+    after 2s heal         run a lab command later, like a line of a script
+    run for 4s            postpone the end of the run until at least then
 
 Invariants:
 - Until the step of an override, the run is identical to the run without that override.
@@ -10,17 +18,21 @@ Invariants:
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import partial
 from heapq import heapify
 from typing import TYPE_CHECKING
 
 import msgspec
 
-from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand, parse_command
+from cluster.causes.debug_commands import Change, DelayMessage, Drop, DropFault, LabCommand, ResizeFault, parse_command
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.commands import Command, model
-from cluster.commands.quantities import format_exact_duration
+from cluster.commands.quantities import format_exact_duration, parse_duration
 from cluster.core.errors import UsageError
-from cluster.sim.commands import execute_command
+from cluster.core.types import Micros
+from cluster.sim.commands import USER_ISSUER, execute_command
 from cluster.sim.network import Link
 from cluster.sim.script_clients import SingleOperationClient, to_client_operation
 from cluster.sim.script_parsing import unsupported_reason
@@ -31,35 +43,98 @@ if TYPE_CHECKING:
 _FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the client numbers that a script uses
 StepAction = Drop | DelayMessage | LabCommand
 _OVERRIDE = re.compile(r"before ([1-9][0-9]{0,11}) (.+)\Z")
+_NUMBER = re.compile(r"[1-9][0-9]{0,11}\Z")
+
+
+class Reseed(msgspec.Struct, frozen=True):
+    seed: int
+
+
+class RunLater(msgspec.Struct, frozen=True):
+    delay_us: Micros
+    command: Command
+
+
+class Prolong(msgspec.Struct, frozen=True):
+    duration_us: Micros
+
+
+OverrideAction = Change | Reseed | RunLater | Prolong
 
 
 class Override(msgspec.Struct, frozen=True):
     """An action to apply immediately before step `before`."""
 
     before: int
-    action: StepAction
+    action: OverrideAction
 
 
 def format_override(override: Override) -> str:
     """Format an override as a line of `Setup.overrides`."""
-    return f"before {override.before} {_step_action_text(override.action)}"
+    return f"before {override.before} {format_action(override.action)}"
 
 
-def _step_action_text(action: StepAction) -> str:
-    if isinstance(action, LabCommand):
-        return action.command.canonical()
-    if isinstance(action, DelayMessage):
-        return f"late m{action.message_id} {format_exact_duration(action.delay_us)}"
-    return f"drop m{action.message_id}"
+def format_action(action: OverrideAction) -> str:
+    match action:
+        case LabCommand(command):
+            text = command.canonical()
+        case Drop(message_id):
+            text = f"drop m{message_id}"
+        case DelayMessage(message_id, delay_us):
+            text = f"late m{message_id} {format_exact_duration(delay_us)}"
+        case DropFault(fault_id):
+            text = f"drop fault {fault_id}"
+        case ResizeFault(fault_id, duration_us):
+            text = f"fault {fault_id} lasts {format_exact_duration(duration_us)}"
+        case Reseed(seed):
+            text = f"reseed {seed}"
+        case RunLater(delay_us, command):
+            text = f"after {format_exact_duration(delay_us)} {command.canonical()}"
+        case _:
+            text = f"run for {format_exact_duration(action.duration_us)}"
+    return text
 
 
 def parse_override(text: str) -> Override:
     """Parse a line of `Setup.overrides`, such as `before 700 crash n3`. Raise `UsageError` if it is invalid."""
     found = _OVERRIDE.match(text)
-    action = parse_command(found[2], PROTOCOLS) if found is not None else None
-    if found is None or not isinstance(action, Drop | DelayMessage | LabCommand):
+    action = _parse_action(found[2]) if found is not None else None
+    if found is None or action is None:
         raise UsageError(f"{text!r} is not a valid override; example: 'before 877 drop m906'")
     return Override(int(found[1]), action)
+
+
+def _parse_action(text: str) -> OverrideAction | None:
+    match text.split(" ", 2):
+        case ["reseed", seed] if _NUMBER.match(seed):
+            return Reseed(int(seed))
+        case ["run", "for", duration]:
+            return Prolong(_require_duration(duration))
+        case ["fault", number, rest] if _NUMBER.match(number) and rest.startswith("lasts "):
+            return ResizeFault(int(number), _require_duration(rest.removeprefix("lasts ")))
+        case ["after", delay, rest]:
+            later = parse_command(rest, PROTOCOLS)
+            return RunLater(_require_duration(delay), later.command) if isinstance(later, LabCommand) else None
+    action = parse_command(text, PROTOCOLS)
+    return action if isinstance(action, Change) else None
+
+
+def _require_duration(text: str) -> Micros:
+    duration_us = parse_duration(text)
+    if duration_us is None or duration_us < 0:
+        raise UsageError(f"invalid duration {text!r} in an override; example: 100ms")
+    return duration_us
+
+
+def uses_new_actions(lines: Iterable[str]) -> bool:
+    """Return whether any of these overrides has an action that release 0.9.0 cannot replay."""
+    for line in lines:
+        action = parse_override(line).action
+        if not isinstance(action, StepAction):
+            return True
+        if isinstance(action, LabCommand) and isinstance(action.command, model.SetSetting):
+            return True
+    return False
 
 
 def _execute_user_command(world: World, command: Command) -> None:
@@ -70,6 +145,9 @@ def _execute_user_command(world: World, command: Command) -> None:
             world, _FIRST_USER_CLIENT_NUMBER + world.steps, to_client_operation(command), lambda reason: None
         ).start_next_operation()
         return
+    if isinstance(command, model.SetSetting):
+        world.tuner.set_at_once(command, USER_ISSUER)
+        return
     if why := unsupported_reason(command, world.setup.members):
         raise UsageError(why)
     if isinstance(command, model.Expect | model.Repeat):
@@ -77,11 +155,40 @@ def _execute_user_command(world: World, command: Command) -> None:
     execute_command(world, command)
 
 
-def apply_step_action(world: World, action: StepAction) -> None:
+def _execute_if_possible(world: World, command: Command) -> None:
+    with suppress(UsageError):  # for example, the fault that the command was to end has been dropped
+        _execute_user_command(world, command)
+
+
+def _reseed(world: World, seed: int) -> None:
+    world.network_rng.reseed(seed)
+    for host in world.hosts.values():
+        host.reseed(seed)
+    for client in world.clients:
+        client.reseed(seed)
+    world.end_steering()  # last, so that the timers that it samples again differ between seeds
+
+
+def apply_step_action(world: World, action: OverrideAction) -> None:
     """Apply an action now. Raise `UsageError` if that is impossible, as for a message that is not in flight."""
-    if isinstance(action, LabCommand):
-        _execute_user_command(world, action.command)
-        return
+    match action:
+        case LabCommand(command):
+            _execute_user_command(world, command)
+        case DropFault(fault_id):
+            world.fault_injector.edit(fault_id, 0)
+        case ResizeFault(fault_id, duration_us):
+            world.fault_injector.edit(fault_id, duration_us)
+        case Reseed(seed):
+            _reseed(world, seed)
+        case RunLater(delay_us, command):
+            world.call_later(delay_us, partial(_execute_if_possible, world), command)
+        case Prolong(duration_us):
+            world.earliest_recovery_us = max(world.earliest_recovery_us, world.now + duration_us)
+        case _:
+            _drop_or_delay(world, action)
+
+
+def _drop_or_delay(world: World, action: Drop | DelayMessage) -> None:
     heap = world.callback_queue
     at = next((at for at, (_, number, _, _) in enumerate(heap) if number == action.message_id), None)
     link = None if at is None else getattr(heap[at][2], "__self__", None)

@@ -16,15 +16,23 @@ from cluster.core.types import Micros
 T = TypeVar("T")
 
 
+def _hash_name(name: str) -> int:
+    return int.from_bytes(hashlib.blake2b(name.encode(), digest_size=8).digest(), "big")
+
+
 class SeededRng:
     """An independent random stream, identified by a seed and a `path` such as `"disk", "n1"`."""
 
-    __slots__ = ("random",)
+    __slots__ = ("_generator", "_name", "random")
 
     def __init__(self, seed: int, *path: str | int) -> None:
-        name = "/".join(map(str, (seed, *path)))
-        number = int.from_bytes(hashlib.blake2b(name.encode(), digest_size=8).digest(), "big")
-        self.random = random.Random(number).random
+        self._name = "/".join(map(str, (seed, *path)))
+        self._generator = random.Random(_hash_name(self._name))
+        self.random = self._generator.random
+
+    def reseed(self, seed: int) -> None:
+        """Continue with other values. This also affects a caller that has kept a reference to `random`."""
+        self._generator.seed(_hash_name(f"{self._name}/reseed/{seed}"))
 
     def randrange(self, stop: int, /) -> int:
         """Return a uniform integer from 0 to `stop - 1`. `stop` must be below 2⁵³."""

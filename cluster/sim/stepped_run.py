@@ -14,12 +14,12 @@ from __future__ import annotations
 
 import gc
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
-from cluster.sim.overrides import apply_step_action, format_override, parse_override
+from cluster.sim.overrides import Override, Reseed, apply_step_action, format_override, parse_override
 from cluster.sim.run_checker import RunListener, ViolationFound
 from cluster.sim.run_policy import uses_live_gossip_rate
 from cluster.sim.setup import STEPS_MAX, Setup, runs_gossip_checks
@@ -51,8 +51,15 @@ class SteppedRun:
         self.is_finished = False
         self._phases = self._run_phases()
         self._steps_to_next_phase = 0  # steps before the next decision
-        self._overrides = deque(sorted(map(parse_override, setup.overrides), key=lambda override: override.before))
+        self.is_recovering = False
+        self._overrides = deque[Override]()
+        self.add_overrides(setup.overrides)
         self._advance(0)
+
+    def add_overrides(self, lines: Iterable[str]) -> None:
+        """Continue as if `Setup.overrides` ended with these lines, whose steps must not have run yet."""
+        overrides = [*self._overrides, *map(parse_override, lines)]
+        self._overrides = deque(sorted(overrides, key=lambda override: override.before))
 
     @property
     def violation(self) -> Violation | None:
@@ -131,8 +138,10 @@ class SteppedRun:
         while overrides and overrides[0].before == world.steps + 1:
             if world.turn_recorder is not None:
                 world.turn_recorder.begin_actions_before_step(world.steps + 1, world.now)
-            world.end_steering()
-            apply_step_action(world, overrides.popleft().action)
+            action = overrides.popleft().action
+            if not isinstance(action, Reseed):  # it ends the steering itself
+                world.end_steering()
+            apply_step_action(world, action)
         return overrides[0].before - world.steps - 1 if overrides else STEPS_MAX
 
     def _end_run(self) -> None:
@@ -160,6 +169,9 @@ class SteppedRun:
         yield world.setup.steps
         while world.script_run is not None and not world.script_run.is_finished:
             yield _STEPS_BETWEEN_CHECKS
+        while world.now < world.earliest_recovery_us:
+            yield _STEPS_BETWEEN_CHECKS
+        self.is_recovering = True
         if world.turn_recorder is not None:
             world.turn_recorder.begin_actions_before_step(world.steps + 1, world.now)
         auditor = _start_recovery(world)

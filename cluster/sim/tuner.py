@@ -14,14 +14,19 @@ from typing import TYPE_CHECKING, NamedTuple
 from msgspec.structs import replace
 
 from cluster.commands import model
-from cluster.commands.settings import bug_settings, with_setting
-from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, with_tuning
+from cluster.commands.settings import bug_settings, setting_sections, with_setting
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
+from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, parse_change, with_tuning
 from cluster.core.effects import Retune
+from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
+from cluster.core.types import Micros
 from cluster.telemetry.events import TuningChanged
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
+
+_STARTUP_SETTINGS = ("snapshot_every", "window")
 
 
 class _ActiveTune(NamedTuple):
@@ -39,6 +44,15 @@ class Tuner:
         self._world = world
         self._base_policy = world.policy
         self._active_tunes: list[_ActiveTune] = []
+        self._initial_policy = world.policy
+        self._broadcasts: list[tuple[Micros, Policy]] = []
+
+    def policy_at(self, at_us: Micros) -> Policy:
+        """Return the policy that the running nodes had at a past time."""
+        for since_us, policy in reversed(self._broadcasts):
+            if since_us <= at_us:
+                return policy
+        return self._initial_policy
 
     def tune(self, command: model.Tune, issuer: str) -> str:
         """Execute `tune` and describe the result. Raise `UsageError`, and change nothing, if it is invalid."""
@@ -60,7 +74,7 @@ class Tuner:
         Return None if there is none, or if the issuer has a newer active fault, which must be undone first.
         """
         own = [index for index, tune in enumerate(self._active_tunes) if tune.issuer == issuer]
-        fault = self._world.active_faults.newest_of(issuer)
+        fault = self._world.fault_injector.find_newest(issuer)
         if not own or (fault is not None and fault.id > self._active_tunes[own[-1]].newest_fault_id):
             return None
         undone = self._active_tunes.pop(own[-1])
@@ -71,6 +85,21 @@ class Tuner:
         """Execute `set`. As in a live lab, a node takes the new value when it next starts."""
         self._base_policy = with_setting(self._base_policy, command.setting, command.value)
         self._world.policy = self._build_effective_policy()
+
+    def set_at_once(self, command: model.SetSetting, issuer: str) -> None:
+        """Execute the debugger's `set`, which also changes the running nodes."""
+        if setting_sections()[command.setting] == "client" or command.setting in _STARTUP_SETTINGS:
+            raise UsageError(f"{command.setting} cannot change during a run, because it is read only at startup")
+        for parameter in TUNABLE_PARAMETERS.values():
+            if parameter.policy_attribute == command.setting:  # the checkers must learn of such a change
+                self.tune(model.Tune((parse_change(parameter.name, command.value),)), issuer)
+                return
+        self.set(command)
+        world = self._world
+        for host in world.hosts.values():
+            if host.replica is not None:
+                host.replica.set_raft_policy(world.policy.raft)
+        self._broadcast_policy(world.policy)
 
     def stop_key_workload(self) -> None:
         """Turn off, in the base policy, the test workload in which nodes keep setting and deleting gossip keys."""
@@ -107,5 +136,6 @@ class Tuner:
     def _broadcast_policy(self, policy: Policy) -> None:
         """Put `policy` in force, and send it to every node."""
         self._world.policy = policy
+        self._broadcasts.append((self._world.now, policy))
         for host in self._world.hosts.values():
             host.deliver(Retune(policy.gossip, policy.detect))

@@ -113,6 +113,7 @@ class World:
             self.clients.append(SteadyWriter(self, len(self.clients) + 1))
         self.housekeeper = Housekeeper(self)
         self.user_keys: set[str] = set()  # the keys that a script or the debugger has tried to write
+        self.earliest_recovery_us: Micros = 0  # an override can prolong the run until this time
 
     def _create_link(self, source: Host, target: Host, environment: SimEnvironment) -> Link:
         link_class = SteeredLink if self.is_steered else Link

@@ -72,7 +72,7 @@ def test_dropped_vote_creates_a_branch_and_keeps_the_original() -> None:
     assert (other.step, other.node) != (won.step, won.node)
     compared = "\n".join(debugger.execute("compare").text)
     assert f"first difference: step {won.step}\n" in compared
-    assert re.search(r"\n  b elects its next leader [0-9]+ ms later\n", compared)
+    assert re.match(r"branch b elects its next leader [0-9]+ ms later than branch a \(n", compared)
     assert f"  b  VoteResponse m{won.trigger} from {won.sender} to {won.node} is lost: dropped by the user" in compared
     assert [turn for turn in trace.turns if turn.step < won.step] == [
         turn for turn in traced_run(PARTITIONED)[0].turns if turn.step < won.step

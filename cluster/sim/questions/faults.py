@@ -1,0 +1,105 @@
+"""Finds the faults of a simulated run in its trace, with the durations that they actually had."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.causes.trace import RunTrace
+from cluster.commands import display_command, model, parse
+from cluster.core.errors import UsageError
+from cluster.core.types import MS, SECOND, Micros
+from cluster.sim.branch import Branch
+from cluster.telemetry.events import FaultBegan, FaultEnded
+
+_STEPS_PER_SEARCH = 1_000
+_NOUNS = {"pause": "pause", "crash": "crash", "cut": "partition", "isolate": "isolation", "wipe": "wipe"}
+
+
+class RunFault(msgspec.Struct, frozen=True, kw_only=True):
+    """A fault that began in step `step`.
+
+    Attributes:
+        text: The command without its duration, such as "pause n2".
+        duration_us: The time until it ended, or else until its deadline. It is 0 for a `wipe`.
+    """
+
+    id: int
+    kind: str
+    text: str
+    step: int
+    at_us: Micros
+    duration_us: Micros
+    has_ended: bool = False
+
+    @property
+    def noun(self) -> str:
+        return _NOUNS.get(self.kind, "fault")
+
+
+def list_faults(trace: RunTrace) -> list[RunFault]:
+    faults: dict[int, RunFault] = {}
+    for record in trace.events:
+        event = record.event
+        if isinstance(event, FaultBegan) and is_new_fault(event):
+            faults[event.id] = RunFault(
+                id=event.id,
+                kind=event.kind,
+                text=_format_without_duration(event),
+                step=record.step,
+                at_us=event.at_us,
+                duration_us=max(0, event.until_us - event.at_us),
+            )
+        elif isinstance(event, FaultEnded) and event.id in faults:
+            fault = faults[event.id]
+            faults[event.id] = replace(fault, duration_us=event.at_us - fault.at_us, has_ended=True)
+    return list(faults.values())
+
+
+def _format_without_duration(event: FaultBegan) -> str:
+    command = parse(event.text)
+    if isinstance(command, model.Fault):
+        command = replace(command, for_us=0)
+    return display_command(command.canonical())
+
+
+def is_new_fault(event: FaultBegan) -> bool:
+    """Return False for an `every` command, and for a fault that only lost one of its targets."""
+    return event.kind != "every" and not event.changed_us
+
+
+def find_fault(branch: Branch, step: int, fault_id: int = 0) -> RunFault | None:
+    """Return the fault `fault_id`, or raise `UsageError`. Simulate as far as its end.
+
+    The default is the newest fault at `step`, or else the run's first fault, or else None.
+    """
+    # A fault that the user has just injected begins before the next step.
+    if branch.parent and step == branch.fork_step:
+        step += 1
+    branch.advance_to(step)
+    while True:
+        fault = _select(list_faults(branch.trace), step, fault_id)
+        if branch.over or (fault is not None and fault.has_ended):
+            break
+        branch.advance_to(branch.steps_available + _STEPS_PER_SEARCH)
+    if fault is None and fault_id:
+        raise UsageError(f"branch {branch.name} has no fault #{fault_id}: 'find fault' lists the faults")
+    return fault
+
+
+def _select(faults: list[RunFault], step: int, fault_id: int) -> RunFault | None:
+    if fault_id:
+        return next((fault for fault in faults if fault.id == fault_id), None)
+    for fault in reversed(faults):
+        if fault.step <= step:
+            return fault
+    return faults[0] if faults else None
+
+
+def format_duration(duration_us: Micros) -> str:
+    """Round a duration for a sentence: `180 ms`, `2 s`, `2.35 s`."""
+    if duration_us < MS:
+        return f"{duration_us / MS:g} ms"
+    if duration_us < SECOND:
+        return f"{round(duration_us / MS)} ms"
+    return f"{round(duration_us / SECOND, 2):g} s"

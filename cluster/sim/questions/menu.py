@@ -1,0 +1,87 @@
+"""The usual questions about the current fault and the selected message."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cluster.causes.debug_commands import Change, Drop, DropFault, LabCommand, ResizeFault
+from cluster.commands import model
+from cluster.commands.quantities import format_exact_duration
+from cluster.core.policy import Policy
+from cluster.core.types import MS, SECOND, Micros
+from cluster.sim.branch import Branch
+from cluster.sim.overrides import format_action
+from cluster.sim.questions.faults import RunFault, find_fault, format_duration
+from cluster.sim.questions.question import describe_change
+
+# By default, these are below the election timeout, within its range, and long enough for a suspicion.
+_SHORT_DURATIONS_US = (100 * MS, 200 * MS, SECOND)
+_LONG_DURATIONS_US = (2 * SECOND, 5 * SECOND, 10 * SECOND, 15 * SECOND, 30 * SECOND)
+
+
+class Choice(NamedTuple):
+    """One question. If it `is_incomplete`, the user types the rest of `command`."""
+
+    label: str
+    command: str
+    is_incomplete: bool = False
+
+
+class Menu(NamedTuple):
+    heading: str
+    choices: tuple[Choice, ...]
+
+    def format(self) -> list[str]:
+        complete = [choice for choice in self.choices if not choice.is_incomplete]
+        width = max(len(choice.command) for choice in complete)
+        return [self.heading, *(f"  {choice.command:{width}}  {choice.label}" for choice in complete)]
+
+
+def build_menu(branch: Branch, step: int, message_id: int = 0) -> Menu:
+    """List the questions at `step`. `message_id` is the selected message, or 0."""
+    fault = find_fault(branch, step)
+
+    def offer(change: Change, remark: str = "") -> Choice:
+        return Choice(describe_change(branch, change, fault) + remark, f"what if {format_action(change)}")
+
+    choices = []
+    heading = "This run has no fault. To ask about one, inject it first, as in 'pause leader for 2s'."
+    if fault is not None:
+        step = fault.step
+        heading = f"Fault #{fault.id} at {fault.at_us / SECOND:.1f} s: {fault.text}"
+        choices.append(offer(DropFault(fault.id)))
+        if fault.duration_us:
+            heading += f" for {format_duration(fault.duration_us)}"
+            choices += [offer(ResizeFault(fault.id, duration_us)) for duration_us in _choose_durations(fault)]
+            choices.append(Choice("with another duration …", f"what if fault {fault.id} lasts ", is_incomplete=True))
+    message = branch.trace.find_message(message_id)
+    if message is not None and message.received is not None:
+        choices.append(offer(Drop(message_id)))
+    choices += [offer(LabCommand(command), remark) for command, remark in _choose_settings(branch.policy_at(step))]
+    choices.append(Choice("with another detector setting …", "what if tune ", is_incomplete=True))
+    return Menu(heading, tuple(choices))
+
+
+def _choose_durations(fault: RunFault) -> list[Micros]:
+    # A duration within a tenth of the actual one would ask nothing new.
+    short = [each for each in _SHORT_DURATIONS_US if abs(each - fault.duration_us) > each // 10]
+    longer = [each for each in _LONG_DURATIONS_US if each >= fault.duration_us * 3 // 2]
+    return short + longer[:1]
+
+
+def _choose_settings(policy: Policy) -> list[tuple[model.Command, str]]:
+    """Return commands that reverse each safeguard and change the detector, each with a remark for its label."""
+    settings: list[tuple[model.Command, str]] = [
+        (model.SetSetting("pre_vote", "off" if policy.raft.pre_vote else "on"), ""),
+        (model.SetSetting("check_quorum", "off" if policy.raft.check_quorum else "on"), ""),
+    ]
+    detect = policy.detect
+    if detect.decider == "timeout":
+        timeout = "500ms" if detect.timeout_us > SECOND else "3s"
+        changes = [("timeout", timeout, format_exact_duration(detect.timeout_us)), ("detector", "akka", "timeout")]
+    else:
+        threshold = "16" if detect.threshold < 16 else "8"
+        changes = [("threshold", threshold, f"{detect.threshold:g}"), ("detector", "timeout", detect.decider)]
+    for name, value, current in changes:
+        settings.append((model.Tune(((name, value),)), f" instead of {current}"))
+    return settings

@@ -1,0 +1,218 @@
+"""The debugger's `what if`: its overrides, its statistics and its answers."""
+
+from __future__ import annotations
+
+from itertools import combinations
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.causes.debug_commands import DropFault
+from cluster.core.errors import UsageError
+from cluster.core.types import MS, SECOND
+from cluster.sim.branch import Branch
+from cluster.sim.debugger import Debugger, QuestionResult
+from cluster.sim.overrides import Reseed, format_override, parse_override, uses_new_actions
+from cluster.sim.questions import measures
+from cluster.sim.questions.answer import Answer
+from cluster.sim.questions.faults import list_faults
+from cluster.sim.questions.observation import Observer
+from cluster.sim.questions.question import build_question
+from cluster.sim.reenactment.live_run import USED_EVENTS
+from cluster.sim.reenactment.search import reenact
+from cluster.sim.run import run
+from cluster.sim.setup import Setup
+
+QUIET = Setup(seed=4, nodes=3, steps=1, schedule=(), uniform_environment=True, clients=1, think_us=400 * MS)
+PAUSE = "at 0.2 pause leader for 1s"
+
+
+def open_script(*script: str, setup: Setup = QUIET) -> Debugger:
+    return Debugger(replace(setup, script=script), lambda name, data: None)
+
+
+def ask(debugger: Debugger, change: str) -> Answer:
+    result = debugger.execute(f"what if {change} seeds 5")
+    assert isinstance(result, QuestionResult)
+    return result.what_if
+
+
+def list_durations_ms(branch: Branch) -> dict[int, int]:
+    branch.finish()
+    return {fault.id: fault.duration_us // MS for fault in list_faults(branch.trace)}
+
+
+def test_new_overrides_round_trip_and_are_recognized() -> None:
+    old = ["before 3 drop m7", "before 3 late m7 5ms", "before 3 tune threshold 12"]
+    assert not uses_new_actions(old)
+    for action in (
+        "drop fault 2",
+        "fault 2 lasts 100ms",
+        "set pre_vote off",
+        "reseed 3",
+        "after 2s heal",
+        "run for 4s",
+    ):
+        line = f"before 9 {action}"
+        assert format_override(parse_override(line)) == line
+        assert uses_new_actions([*old, line])
+    for action in ("reseed x", "fault 2 lasts -1s", "after 2s why", "run for ever", "what if"):
+        with pytest.raises(UsageError):
+            parse_override(f"before 9 {action}")
+
+
+def test_p_value_is_exact_also_with_ties() -> None:
+    assert measures.compute_p_value([0] * 5, [1] * 5) == 2 / 252
+    assert measures.compute_p_value([0] * 5, [0, 1, 1, 1, 1]) == 12 / 252
+    assert measures.compute_p_value([1, 2, 4], [3, 5, 6]) == 4 / 20
+    assert measures.compute_p_value([7] * 5, [7] * 5) == 1
+
+
+def test_invalid_questions_are_explained() -> None:
+    debugger = open_script(PAUSE, "at 0.5 crash follower for 1s")
+    for line, message in {
+        "what now": "column 6: .*'if'",
+        "what if crash n1": "column 9: .*a change",
+        "what if fault lasts 2h": "up to 60s",
+        "what if drop fault seeds 2": "5 to 50 seeds",
+        "what if drop fault 9": "no fault #9",
+        "what if drop m999999": "no message",
+        "what if set attempts 3": "only at startup",
+        "what if fault lasts 5s": "nothing to compare: fault #2 begins after 300 ms",
+    }.items():
+        with pytest.raises(UsageError, match=message):
+            debugger.execute(line)
+    assert list(debugger.branches) == ["a"]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("repair", ["undo", "heal n1", "resume n1"])
+@pytest.mark.parametrize(
+    ("edit", "expected"), [("drop fault 2", {}), ("fault 2 lasts 100ms", {2: 100}), ("fault 2 lasts 2s", {2: 2_000})]
+)
+def test_edit_changes_only_its_fault(repair: str, edit: str, expected: dict[int, int]) -> None:
+    script = ("at 0.1 pause n2 for 3s", "at 0.2 pause n1", f"at 1 {repair}", "at 4 crash n3 for 1s")
+    branch = Branch("b", replace(QUIET, script=script, overrides=(f"before 1 {edit}",)))
+    assert list_durations_ms(branch) == {1: 3_000, **expected, 3: 1_000}
+
+
+@pytest.mark.exhaustive
+def test_drop_fault_keeps_later_debugger_commands() -> None:
+    debugger = open_script(setup=replace(QUIET, steps=1_000))
+    for line in ("to 0.5s", "crash n1 for 200ms", "to 1s", "isolate n2", "to 2s", "heal"):
+        debugger.execute(line)
+    before = list_durations_ms(debugger.run)
+    debugger.execute("drop fault 1")
+    assert list_durations_ms(debugger.run) == {2: before[2]}
+
+
+@pytest.mark.exhaustive
+def test_short_pause_causes_no_election_and_its_branch_replays() -> None:
+    debugger = open_script(PAUSE)
+    answer = ask(debugger, "fault lasts 100ms")
+    assert answer.sentence.startswith("With a pause of 100 ms, there is no election")
+    assert answer.measures[measures.ELECTIONS] == measures.Measure((1,) * 5, (0,) * 5, 2 / 252, is_effect=True)
+    # Writes resume with the new leader's first commit.
+    (outage,) = answer.original.outages
+    assert 0 <= outage.end_us - answer.original.elected_at_us[0] < 10 * MS
+    assert debugger.run.name == "a"
+    debugger.execute("branch b")
+    assert list_durations_ms(debugger.run) == {1: 100}
+    assert debugger.run.outcome().trace_hash == run(debugger.run.setup).trace_hash
+
+
+@pytest.mark.exhaustive
+def test_pre_vote_prevents_an_election_after_the_heal() -> None:
+    debugger = open_script("at 0.2 isolate follower", "at 1.5 heal")
+    answer = ask(debugger, "set pre_vote off")
+    assert "there is an election after the fault ends" in answer.sentence
+    assert not any(answer.measures[measures.OUTAGE].original)
+    debugger.execute("branch b")
+    assert debugger.execute("to role leader").at_us == answer.changed.elected_at_us[0]  # the run in the chart
+    assert any("set pre_vote on " in line for line in debugger.execute("what if").text)
+    assert "there is no election" in ask(debugger, "set pre_vote on").sentence
+
+
+@pytest.mark.exhaustive
+def test_check_quorum_and_detector_effects_are_found() -> None:
+    debugger = open_script("at 0.5 isolate leader for 1.5s", setup=replace(QUIET, tuning=(("interval", "100ms"),)))
+    assert "two nodes act as leader for" in ask(debugger, "set check_quorum off").sentence
+    detection = ask(debugger, "tune detector timeout").measures[measures.DETECTION]
+    assert detection.is_effect
+    assert max(detection.original) < 700 * MS < min(detection.changed)
+
+
+@pytest.mark.exhaustive
+def test_comparison_stops_at_the_next_fault() -> None:
+    answer = ask(open_script("at 0.2 pause follower for 100ms", "at 0.7 crash leader for 1s"), "drop fault 1")
+    assert answer.sentence == (
+        "Without the pause, in the 500 ms until fault #2 begins, nothing differs by more than chance: "
+        "there is still no election."
+    )
+
+
+@pytest.mark.exhaustive
+def test_longer_fault_outlasts_the_original_run() -> None:
+    answer = ask(open_script(PAUSE), "fault lasts 12s")
+    assert not answer.stop_reason
+    assert answer.changed.fault[0].end_us - answer.start_us == 12 * SECOND
+    assert answer.original.end_us < answer.end_us
+
+
+@pytest.mark.exhaustive
+def test_questions_do_not_use_up_the_branches() -> None:
+    debugger = open_script(PAUSE)
+    answer = ask(debugger, "drop fault")
+    debugger.execute("branch b")
+    opened = debugger.run
+    debugger.execute("undo")
+    debugger.answer_question = lambda question: answer
+    for _ in range(20):
+        ask(debugger, "drop fault")
+    assert debugger.branches["b"] is opened
+
+
+@pytest.mark.exhaustive
+def test_unchanged_question_finds_no_effect() -> None:
+    for seed in range(1, 13):
+        debugger = open_script("at 0.2 loss all 60% for 1s", setup=replace(QUIET, seed=seed))
+        assert "nothing differs by more than chance" in ask(debugger, "set pre_vote on").sentence
+
+
+@pytest.mark.exhaustive
+def test_chance_alone_is_rarely_called_an_effect() -> None:
+    """Unlike in an unchanged question, the two sides have different seeds here, so their runs do differ."""
+    question = build_question(open_script("at 0.2 loss all 60% for 1s").run, 0, DropFault(1))
+    runs = [Observer(question).observe([question.format_override(Reseed(seed))]) for seed in range(1, 101)]
+    assert {bool(seen.elected_at_us) for seen in runs} == {True, False}
+    sides = [runs[start : start + 5] for start in range(0, len(runs), 5)]
+    verdicts = []
+    for first, second in combinations(sides, 2):
+        compared = measures.compare_sides(first, second, question.end_us)
+        verdicts.append(any(measure.is_effect for measure in compared.values()))
+    assert sum(verdicts) <= 0.03 * len(verdicts)
+
+
+@pytest.mark.exhaustive
+def test_compare_of_a_reenactment_stops_at_the_next_fault() -> None:
+    events = []
+    run(replace(QUIET, script=("at 1 pause leader for 1s", "at 4 crash leader for 1s")), events.append)
+    events[0] = replace(events[0], profile="demo")
+    setup = reenact([event for event in events if type(event) in USED_EVENTS], fault_id=1)
+    debugger = Debugger(setup, lambda name, data: None)
+    assert "there is no election" in ask(debugger, "fault lasts 50ms").sentence
+    debugger.execute("branch b")
+    result = debugger.execute("compare")
+    assert result.conclusion.startswith("until the next fault, branch b elects no new leader, but branch a elects")
+    verdicts = [line for line in result.text if "all invariants hold" in line]
+    assert len(verdicts) == 2
+    assert all("the simulated clients differ" in line for line in verdicts)
+
+
+@pytest.mark.exhaustive
+def test_set_changes_the_running_nodes() -> None:
+    debugger = open_script("at 0.2 isolate n2 for 2s")
+    for line in ("to 300ms", "set pre_vote off", "set threshold 12", "to 2s"):
+        debugger.execute(line)
+    assert debugger.run.trace.value("n2", "term", debugger.step) > 4
+    assert debugger.run.policy_at(debugger.step).detect.threshold == 12
