@@ -69,13 +69,15 @@ COMMANDS_HELP = """\
                          of its failure
   drop [m906]            Drop a message in a new branch
   delay [m906] 80ms      Delay a message in a new branch
-  crash n3 for 1s        Run a fault, put, rumor or tune in a new branch
+  crash n3 for 1s        Run a fault, put, rumor, tune or set in a new branch
   branches, branch b     List the branches, or switch to one
   undo                   Return to the parent branch
   compare [a]            Compare this branch with another
+  what if [CHANGE]       Compare reruns with and without a change, such as
+                         'fault lasts 100ms'; alone, list the usual ones
   blame                  Find where an injected bug caused the violation
   experiment 1           Undo a cause of your program's failure, in a branch
-  drop fault 1           Rerun your program or servers without that fault
+  drop fault 1           Rerun without that fault, in a new branch
   pdb, gdb               Stop in your own code at this step
   save FILE              Save this branch for sim --repro
   export FORMAT FILE     Export as shiviz, chrome, mermaid or svg, or as html:

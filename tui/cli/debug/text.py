@@ -106,6 +106,10 @@ def run_and_report(
     commands = chain.from_iterable(stdin_lines if value == "-" else [value] for value in do_values)
     if hasattr(debugger, "console"):
         debugger.console = PdbConsole(stdin_lines, uses_stderr=as_json)
+    if hasattr(debugger, "answer_question"):
+        from tui.modes.debugger.questions.worker import QuestionWorker  # imports the simulator
+
+        debugger.answer_question = QuestionWorker().answer
     results, failure, code = run_commands(
         debugger, commands, echo_commands=is_multi_command and not as_json, silent=as_json
     )

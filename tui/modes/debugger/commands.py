@@ -11,6 +11,7 @@ from cluster.causes.protocol_set import ProtocolSet
 from cluster.commands import find_leading_verb
 from cluster.commands.completion import complete
 from cluster.commands.roster import Roster
+from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from tui.state import PreviewLine, hints
@@ -29,6 +30,7 @@ USAGES: Final = {
     "branch": "branch b: switch to a branch",
     "undo": "undo: return to the parent branch; in a live cluster, end the latest fault",
     "compare": "compare [a]: compare this branch with another (default: its parent)",
+    "what": "what if drop fault | fault lasts 100ms | drop m906 | set pre_vote off | tune threshold 12",
     "save": "save FILE: save this branch for faultline sim --repro",
     "blame": "blame: find the step at which an injected bug caused the violation",
     "experiment": "experiment 1: undo a cause of your program's failure in a new branch",
@@ -37,10 +39,10 @@ USAGES: Final = {
     "export": "export shiviz|chrome|mermaid|svg|html FILE [from 1] [to 9]: export the trace",
 }
 _LIVE_ONLY_COMMANDS = frozenset({"break"})
-_BUILT_IN_ONLY_COMMANDS = frozenset({"blame"})
+_BUILT_IN_ONLY_COMMANDS = frozenset({"blame", "what"})
 _USER_NODE_ONLY_COMMANDS = frozenset({"experiment", "pdb"})
 _COMMANDS_UNSUPPORTED_LIVE = frozenset(
-    {"back", "delay", "branches", "branch", "compare", "save", "blame", "experiment", "pdb"}
+    {"back", "delay", "branches", "branch", "compare", "what", "save", "blame", "experiment", "pdb"}
 )
 _PATTERN_NAMES = pattern_names(PROTOCOLS)
 _WORDS_AFTER_VERB = {
@@ -48,6 +50,13 @@ _WORDS_AFTER_VERB = {
     "break": ("off", *(f"on {word}" for word in _PATTERN_NAMES)),
     "find": _PATTERN_NAMES,
     "why": ("violation", *_PATTERN_NAMES),
+    "what": (
+        "if drop fault",
+        "if fault lasts",
+        "if set pre_vote off",
+        "if set check_quorum off",
+        *(f"if tune {name}" for name in TUNABLE_PARAMETERS),
+    ),
     "export": debug_commands.EXPORT_FORMATS,
 }
 
@@ -114,6 +123,10 @@ def usage_hints(text: str, protocols: ProtocolSet = PROTOCOLS, *, is_live: bool 
     commands = [word for word in _supported_commands(is_live) if word not in unsupported]
     if not verb:
         return hints(f"{', '.join(commands)}, or a fault such as 'crash n3 for 1s'")
+    if verb == "what" and text.split()[-1] == "lasts":
+        return hints("Type a duration, such as 150ms or 3s, and press enter.")
+    if verb == "what" and text.split()[-1] == "tune":
+        return hints("Type a setting, such as 'threshold 12', 'acceptable-pause 1s' or 'detector cassandra'.")
     if verb not in USAGES:
         matching_verbs = [word for word in commands if word.startswith(verb)]
         fault = find_leading_verb(text)

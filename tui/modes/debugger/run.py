@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
@@ -46,6 +46,8 @@ STEPS_PER_SLICE = 400  # simulating this many steps takes about 20 ms
 # The diagram is first drawn after this many steps, which is enough for an election. It is then redrawn each time the
 # number of steps doubles.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
+
+_T = TypeVar("_T")
 
 
 class DebugRun(DebugTarget):
@@ -151,6 +153,18 @@ class DebugRun(DebugTarget):
             self._update_view(running_command="")
         return destination
 
+    @property
+    def can_answer_questions(self) -> bool:
+        return isinstance(self._debugger, Debugger)
+
+    async def call(self, work: Callable[[Debugger], _T]) -> _T:
+        """Call `work` in a thread with the debugger of a built-in simulation, and then show any new branch."""
+        assert isinstance(self._debugger, Debugger), "the caller has checked `can_answer_questions`"
+        async with self._debugger_lock:
+            result = await asyncio.to_thread(work, self._debugger)
+            await self._redraw()
+        return result
+
     def find_step(self, host_us: Micros, pattern: str = "") -> int:
         """Return the step of a lab's trace at a time on the host's clock, or the first match of `pattern` from then."""
         run = self._debugger.run
@@ -202,6 +216,8 @@ class DebugRun(DebugTarget):
                 next_step, getattr(command, "message_id", 0), is_other_branch=True
             ), CLEARED_OUTPUT_FIELDS
         text = answer.text[answer.first_ui_line :]
+        if answer.first_ui_line and answer.conclusion:
+            text = (answer.conclusion, *text)
         hits = tuple(map(_cite_match, answer.matches))
         output: dict[str, object] = {
             "command": line,

@@ -1,0 +1,116 @@
+"""Draws a `QuestionDialog` over the debugger's screen, and passes it the keys."""
+
+from __future__ import annotations
+
+from textual import events
+
+from cluster.sim.questions.answer import Answer
+from cluster.sim.questions.chart import draw_chart, draw_table
+from cluster.sim.questions.menu import Menu
+from tui.modes.debugger.questions.dialog import QuestionDialog
+from tui.shell.mode import View
+from tui.shell.overlays import ROWS_MAX, Overlay
+from tui.shell.painter import Painter
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import draw_bar, fit, merge_spans, window_around, wrap_to_rows
+from tui.widgets.rows import RowPane
+from tui.widgets.themes import ThemeStyles
+
+_MOVES = {"up": -1, "k": -1, "down": 1, "j": 1}
+_PROGRESS_WIDTH = 40
+_SENTENCE_LINES_MAX = 6
+
+
+class QuestionScreen(Overlay):
+    def __init__(self, theme_styles: ThemeStyles, painter: Painter, dialog: QuestionDialog) -> None:
+        super().__init__(theme_styles, painter)
+        self._dialog = dialog
+        self._choice_by_line: dict[int, int] = {}
+
+    def render_header(self, ui: UiState) -> Row:
+        return (("WHAT IF", "title"), ("  simulated", "dim"))
+
+    def render_footer(self, rows_below: int) -> Row:
+        hints = [("↑↓", "choose"), ("enter", "ask"), ("esc", "close")]
+        if self._dialog.result is not None:
+            hints = [("enter", "step through it"), ("I", "another question"), ("esc", "close")]
+            if rows_below > 0:
+                hints.insert(0, ("↓", "more"))
+        elif self._dialog.asked:
+            hints = [("esc", "cancel")]
+        spans = []
+        for key, effect in hints:
+            spans += [("  ", "dim"), (f"{key} ", "key"), (effect, "dim")]
+        return tuple(spans[1:])
+
+    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
+        dialog = self._dialog
+        height = self.query_one(RowPane).content_height
+        self._choice_by_line = {}
+        if dialog.result is not None:
+            rows = render_answer(dialog.result.what_if, width, height, has_colour=ui.colour)
+        elif dialog.asked:
+            rows = _render_progress(dialog, width, ui)
+        elif dialog.menu is not None:
+            rows = self._render_menu(dialog.menu, width, height)
+        else:
+            rows = [(("Looking for the fault …", "dim"),)]
+        return fit(rows, width, ROWS_MAX, ascii=ui.ascii)
+
+    def _render_menu(self, menu: Menu, width: int, height: int) -> list[Row]:
+        dialog = self._dialog
+        rows = [*wrap_to_rows(menu.heading, width, "accent"), (), (("What would have happened", "title"),)]
+        below = wrap_to_rows(f"As a command: {menu.choices[dialog.index].command}", width, "dim")
+        if dialog.error:
+            below = wrap_to_rows(dialog.error, width, "warn")
+        for index in window_around(len(menu.choices), dialog.index, height - len(rows) - len(below) - 1):
+            label = menu.choices[index].label
+            rows.append(((f"▸ {label} ", "title+cursor"),) if index == dialog.index else ((f"  {label}", "text"),))
+            self._choice_by_line[len(rows)] = index
+        return [*rows, (), *below]
+
+    def on_key(self, event: events.Key) -> None:
+        dialog = self._dialog
+        is_waiting = bool(dialog.asked) and dialog.result is None
+        if event.key in _MOVES and not dialog.asked:
+            dialog.move_selection(_MOVES[event.key])
+        elif event.key == "enter":
+            self._confirm()
+        elif event.key in ("I", "shift+i") or (is_waiting and event.key in ("escape", "q")):
+            dialog.show_menu()
+        else:
+            return  # `Overlay` scrolls, copies and closes
+        event.stop()
+        event.prevent_default()
+        self.post_message(self.RepaintRequested())
+
+    def on_row_pane_clicked(self, message: RowPane.Clicked) -> None:
+        message.stop()
+        if message.line in self._choice_by_line:
+            self._dialog.index = self._choice_by_line[message.line]
+            self._confirm()
+            self.post_message(self.RepaintRequested())
+
+    def _confirm(self) -> None:
+        if self.is_active and self._dialog.confirm():
+            self.dismiss()
+
+
+def _render_progress(dialog: QuestionDialog, width: int, ui: UiState) -> list[Row]:
+    done, total = dialog.progress
+    text = (
+        f"Rerun {done + 1} of {total}, with and without the change" if total else "Replaying the run up to the change"
+    )
+    bar = draw_bar(done / max(1, total), _PROGRESS_WIDTH, ascii=ui.ascii)
+    question = dialog.asked[0].upper() + dialog.asked[1:]
+    return [*wrap_to_rows(f"{question} …", width, "accent"), (), ((bar, "accent+tinted"),), ((text, "dim"),)]
+
+
+def render_answer(answer: Answer, width: int, height: int, *, has_colour: bool) -> list[Row]:
+    """Draw the sentence, the chart and the table. Leave out blank rows if that helps them to fit."""
+    rows = wrap_to_rows(answer.sentence, width, "title", lines_max=_SENTENCE_LINES_MAX)
+    for row in ([], *draw_chart(answer, width, is_filled=has_colour), [], *draw_table(answer, width)):
+        rows.append(tuple(merge_spans(row)))
+    while len(rows) > height and () in rows:
+        rows.remove(())
+    return rows
