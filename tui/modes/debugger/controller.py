@@ -91,6 +91,7 @@ class DebuggerController(Controller):
             "search-run": self._search.open,
             "columns-by-side": self._toggle_sort_by_side,
             "columns-of-voters": self._toggle_voters_only,
+            "ask-what-if": partial(self.run_command, "what if"),
             "drop-message": self._drop_selected_message,
             "compare-branches": self._toggle_comparison,
             "leave-branch-or-undo": self._undo,
@@ -372,6 +373,9 @@ class DebuggerController(Controller):
         verb, _, rest = line.partition(" ")
         if rest and self._timeline is not None and self._timeline.auto_scroll.is_paused:
             self._navigator.go_to_end()  # a new query is about the present, not about the previous query's step
+        if command_name(line) == "what":
+            self._open_questions(line)
+            return
         number = selection.selected_message(self._view, self._store.ui)
         # `drop` and `delay` default to the selected message.
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith(("m", "fault")):
@@ -380,6 +384,14 @@ class DebuggerController(Controller):
         self._dashboard.run_in_background(
             self._execute_and_show_result(line, step, focus_output=focus_output), COMMAND_TASK_NAME
         )
+
+    def _open_questions(self, line: str) -> None:
+        from tui.modes.debugger.questions.dialog import QuestionDialog  # imports the simulator
+
+        try:
+            QuestionDialog(self._context, self._target, self.run_command, self._line.open).open(line)
+        except FaultlineError as error:
+            self._navigator.show_notice(str(error))
 
     async def _execute_and_show_result(self, line: str, step: int, *, focus_output: bool) -> None:
         """Send a command to the target, then update the selection and the focus for its result."""

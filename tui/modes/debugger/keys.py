@@ -19,6 +19,7 @@ _FOOTER_PRIORITIES = (
         "replay-selection": 4,
         "search-run": 3,
         "freeze-or-resume": 0,
+        "ask-what-if": 0,
         "drop-message": 0,
         "compare-branches": 1,
         "leave-branch-or-undo": 2,
@@ -33,8 +34,14 @@ _FOOTER_PRIORITIES = (
 # - "leave-branch-or-undo" (u) returns to a simulation's parent branch. In a live cluster, it undoes the last fault.
 _UNAVAILABLE_ACTIONS = {
     RunSource.SIMULATION: ("freeze-or-resume",),
-    RunSource.LIVE: ("compare-branches",),
-    RunSource.RECORDING: ("freeze-or-resume", "drop-message", "compare-branches", "leave-branch-or-undo"),
+    RunSource.LIVE: ("ask-what-if", "compare-branches"),
+    RunSource.RECORDING: (
+        "ask-what-if",
+        "freeze-or-resume",
+        "drop-message",
+        "compare-branches",
+        "leave-branch-or-undo",
+    ),
 }
 
 ACTIONS: tuple[Action, ...] = (
@@ -189,6 +196,17 @@ ACTIONS: tuple[Action, ...] = (
         label="Voters only",
         description="Show only voters, or all nodes. With more than nine nodes, the default is voters only.",
         keywords="show fewer nodes",
+    ),
+    Action(
+        name="ask-what-if",
+        scope="edit-run",
+        keys=("I", "shift+i"),
+        key_label="I",
+        group="debugger",
+        label="What if",
+        description="Ask what would have happened without the current fault, with a shorter or longer one, with the "
+        "selected message lost, or with another setting.",
+        keywords="rerun without pre-vote or with a shorter pause",
     ),
     Action(
         name="drop-message",

@@ -24,6 +24,7 @@ class DebuggerMode(Mode["DebuggerController"]):
 
     name = "debugger"
     screens = {"timeline": "tui.modes.debugger.screen:DebuggerScreen"}
+    overlays = {"questions": "tui.modes.debugger.questions.overlay:QuestionScreen"}
     panes = {
         "debugger_summary": "tui.modes.debugger.panes.cluster_state",
         "diagram": "tui.modes.debugger.panes.diagram",

@@ -22,6 +22,7 @@ from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
+from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 BOTTOM_PANES_HEIGHT = 10  # height of the MESSAGE and WHY panes below the diagram
 BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output is shown
@@ -144,6 +145,15 @@ class DebuggerScreen(ModeScreen):
         return super()._paint_bars(view, ui, position) + line.show(
             self._painter.rows("debugger_time_bar", view, ui, line.content_width, 1)
         )
+
+    def bar_rows(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
+        """Put a comparison's conclusion above its diagrams, if the terminal is too small for the ANSWER pane."""
+        assert isinstance(view, DebugView)
+        is_answer_hidden = self.single and self._compared_branches is not None
+        if name == self.SUMMARY_BAR_ID and is_answer_hidden and view.command.startswith("compare"):
+            rows = wrap_to_rows(view.output_lines[0], width - 1, "title", prefix=" ", lines_max=max(1, height))
+            return fit(rows, width, height, ascii=ui.ascii)
+        return super().bar_rows(name, view, ui, width, height)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         return self._painter.rows("debugger_status", view, ui, width, 1)

@@ -69,7 +69,10 @@ class Driver:
         else:
             asyncio.run(task)  # type: ignore[arg-type]
 
-    def open(self, what: str) -> None:
+    def request_frame(self) -> None:
+        pass
+
+    def open(self, what: str, *arguments: object) -> None:
         self.expanded_folds.append(what)
 
     def copy(self, what: str) -> None:
@@ -301,7 +304,8 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     assert [one for one, _ in lines if one is not None] == list(both[0].rows)
     assert [other for _, other in lines if other is not None] == list(both[1].rows)
     assert sum(None in line for line in lines) < 5  # all other rows are paired
-    assert view.output_lines[0] == "next leader"
+    assert view.output_lines[0].startswith("branch b elects its next leader")
+    assert view.output_lines[1] == "next leader"
     driver.press("down")
     assert driver.store.mode_view(DebugView).output_lines  # the output covers both branches, so it stays
     driver.press("v")

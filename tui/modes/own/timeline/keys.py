@@ -117,7 +117,7 @@ _TOGGLE_LOG_LINES = Action(
 # The debugger for a simulated run of the user's program has the keys for branches, and none for interception.
 PROGRAM_DEBUGGER_ACTIONS = (
     *with_descriptions(
-        (action for action in debugger_keys.ACTIONS if action.name != "columns-of-voters"),
+        (action for action in debugger_keys.ACTIONS if action.name not in ("columns-of-voters", "ask-what-if")),
         {"search-run": _DESCRIPTIONS["search-run"]},
     ),
     _OPEN_PDB,

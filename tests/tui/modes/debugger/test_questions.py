@@ -1,0 +1,70 @@
+"""The debugger's `I` key, its worker process, and the conclusion of `v`."""
+
+from __future__ import annotations
+
+import pytest
+from textual.pilot import Pilot
+
+from cluster.causes.debug_commands import DropFault
+from cluster.core.errors import UsageError
+from cluster.session.idle import IdleSession
+from cluster.sim.questions.question import build_question
+from cluster.sim.questions.reruns import answer_question
+from cluster.telemetry.view import EMPTY
+from tests.cluster.sim.test_questions import PAUSE, open_script
+from tests.tui.builders import ui_state
+from tests.tui.running_app import painted, text_of
+from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.debugger.controller import COMMAND_TASK_NAME
+from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.debugger.questions.dialog import TASK_NAME
+from tui.modes.debugger.questions.worker import QuestionWorker
+from tui.modes.debugger.run import DebugRun
+
+
+@pytest.fixture(autouse=True)
+def _find_checkout_in_worker(monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config) -> None:
+    monkeypatch.setenv("PYTHONPATH", str(pytestconfig.rootpath))  # as `./faultline` does
+
+
+async def press_and_wait(pilot: Pilot[None], *keys: str) -> None:
+    await pilot.press(*keys)
+    await painted(pilot)
+    for worker in list(pilot.app.workers):
+        if worker.name in (TASK_NAME, COMMAND_TASK_NAME):
+            await worker.wait()
+    await painted(pilot)
+
+
+async def test_menu_answers_a_question_and_opens_its_branch() -> None:
+    run = DebugRun(open_script(PAUSE), "seed 4")
+    await run.advance()
+    ui = ui_state(screen="timeline", has_lab=False)
+    app = FaultlineApp(IdleSession(), EMPTY, ui, dashboard_options=DashboardOptions([DebuggerMode(run)]))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await painted(pilot)
+        assert "I What if" in text_of(app, "keys")
+        await press_and_wait(pilot, "I")
+        await press_and_wait(pilot, "down", "enter")
+        answer = text_of(app, "overlay")
+        assert "With a pause of 100 ms, there is no election" in answer
+        assert "in 0 of 10" in answer
+        await press_and_wait(pilot, "I", "down", "down", "down", "enter")
+        await press_and_wait(pilot, *"50ms", "enter")
+        assert "With a pause of 50 ms, there is no election" in text_of(app, "overlay")
+        await press_and_wait(pilot, "enter")
+        assert run.view.branch.fork_command == "fault 1 lasts 50ms"
+        await press_and_wait(pilot, "v")
+        assert "branch c elects no new leader, but branch a elects n" in text_of(app, "pulse")
+
+
+def test_worker_gives_the_same_answer_as_replays() -> None:
+    question = build_question(open_script("at 0.2 crash leader for 500ms").run, 0, DropFault(1), seeds=5)
+    assert QuestionWorker().answer(question) == answer_question(question)
+
+
+def test_worker_can_be_canceled() -> None:
+    worker = QuestionWorker()
+    worker.on_progress = lambda done, total: worker.cancel()
+    with pytest.raises(UsageError, match="canceled"):
+        worker.answer(build_question(open_script(PAUSE).run, 0, DropFault(1)))
