@@ -17,7 +17,7 @@ from cluster.commands.script import parse_script_lines
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.sim.environment import sample_environment
 from cluster.sim.flight_recorder import record_run
-from cluster.sim.overrides import parse_override
+from cluster.sim.overrides import parse_override, uses_new_actions
 from cluster.sim.run import Outcome, run
 from cluster.sim.run_checker import RunListener
 from cluster.sim.schedule import iter_schedule
@@ -43,7 +43,8 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 12: `ProgramSetup.rereads_missing`, `checks_writes` and `keeps_lock_files`, `CrashPoint.tears`, and the facts of a
 #     story as fields. It replaces version 11.
 # 13: `ProgramSetup.follows_requests`, patterns that end in `returns data`, and the results of an application's requests
-#     and checks. It replaces version 12. The built-in cluster uses it for `Setup.reenactment`.
+#     and checks. It replaces version 12. The built-in cluster uses it for `Setup.reenactment`, and for the
+#     overrides of `what if`.
 VERSION: Final = 13
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13)
 _VERSION_WITH_WHAT_IF: Final = 13
@@ -116,7 +117,7 @@ def build_repro(outcome: Outcome) -> Repro:
 
 def _choose_version(setup: Setup) -> int:
     """Return the oldest version that can hold the setup, so that earlier releases read as many files as possible."""
-    if setup.reenactment is not None:
+    if setup.reenactment is not None or uses_new_actions(setup.overrides):
         return _VERSION_WITH_WHAT_IF
     return _VERSION_WITH_KEEP_GOING if setup.keep_going else _VERSION_WITHOUT_KEEP_GOING
 
