@@ -46,7 +46,6 @@ from cluster.node.breakpoints import BreakpointHit, BreakpointInbox
 from cluster.node.client_port import ClientPort
 from cluster.node.control import ControlLink
 from cluster.node.fault_shim import FaultShim
-from cluster.node.heartbeat_log import HeartbeatLog
 from cluster.node.inbox import AwaitedCommand, Inbox
 from cluster.node.recorder import NodeTurnRecorder, ReportingTransport, ReportSink
 from cluster.node.round_trips import RttEstimator
@@ -54,6 +53,7 @@ from cluster.node.storage import Storage
 from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
 from cluster.telemetry.events import ClockGap, DigestReported, FaultPlanApplied, LeaderCommit, NodeState, RoleReported
+from cluster.telemetry.heartbeat_log import HeartbeatLog
 from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.node_state import ProcessMetrics, build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
@@ -247,7 +247,7 @@ class Driver:
         # of the pause.
         if self._heartbeat_log is None or self._pause_detector.gap_us(lab_us):
             return b""
-        return self._heartbeat_log.take_report(self._replica.detector, node_us)
+        return self._heartbeat_log.take_report(self._replica.detector.inspect_all(node_us), node_us)
 
     # ---- steps
 

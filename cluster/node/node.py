@@ -34,7 +34,6 @@ from cluster.node.control import ControlLink, MessageToNode, connect
 from cluster.node.driver import Driver
 from cluster.node.errors import PortUnavailable, StorageFailed, SupervisorUnreachable
 from cluster.node.fault_shim import FaultShim
-from cluster.node.heartbeat_log import HeartbeatLog
 from cluster.node.listener import Identity
 from cluster.node.recovered_state import RecoveredState
 from cluster.node.segments import SegmentedLog
@@ -53,6 +52,7 @@ from cluster.telemetry.control import (
 )
 from cluster.telemetry.events import NodeReady, NodeWarning
 from cluster.telemetry.exits import EXIT_DEFECT as EXIT_DEFECT
+from cluster.telemetry.heartbeat_log import HeartbeatLog
 from cluster.telemetry.specs import NodeSpec
 
 EXIT_OK = 0

@@ -11,6 +11,7 @@ from typing import Final
 
 from cluster.causes.debug_commands import ALIASES
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.lab.step_views import StepViews
 from cluster.causes.patterns import Match, Pattern, find_matches
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.check.violation import Violation
@@ -18,12 +19,14 @@ from cluster.commands import display_command
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import Micros, NodeId
+from cluster.sim.lab_reporter import LabReporter
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.run_checker import RunListener
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
+from cluster.telemetry.events import Event
 from cluster.telemetry.skips import Skips
 
 RECORDED_STEPS_MAX: Final = 200_000  # about 120 MB
@@ -38,6 +41,7 @@ class Branch:
         parent: The name of the branch that this one forked from, or "".
         fork_step: The step of the parent at which this branch forked.
         trace: The trace of the steps simulated so far.
+        step_views: The dashboard's view at each of those steps.
     """
 
     def __init__(
@@ -52,8 +56,12 @@ class Branch:
         self.parent = parent
         self.fork_step = fork_step
         self.trace = RunTrace(PROTOCOLS)
-        self._turn_recorder = TurnRecorder(self.trace.add)
+        self._turn_recorder = TurnRecorder(self.trace.add, LabReporter(self._add_event))
+        self.step_views = StepViews(self.trace, self._turn_recorder.step_times_us)
         self._stepped_run = SteppedRun(setup, run_listener, self._turn_recorder)
+
+    def _add_event(self, event: Event) -> None:
+        self.step_views.add(self._turn_recorder.step, event)
 
     @property
     def nodes(self) -> tuple[NodeId, ...]:

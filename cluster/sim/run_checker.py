@@ -82,6 +82,15 @@ HOT_KEYS_KEPT = 24
 RunListener = Callable[[Event | HistoryLine], None]
 
 
+def combine_listeners(first: RunListener, second: RunListener | None) -> RunListener:
+    def notify_both(event: Event | HistoryLine) -> None:
+        first(event)
+        if second is not None:
+            second(event)
+
+    return notify_both
+
+
 class ViolationFound(Exception):
     """Ends the run when an invariant is violated.
 
@@ -99,6 +108,10 @@ class RunChecker:
 
     def __init__(self, world: World, run_listener: RunListener | None = None) -> None:
         self._world = world
+        self._sends_full_states = run_listener is not None
+        self._lab_reporter = None if world.turn_recorder is None else world.turn_recorder.lab_reporter
+        if self._lab_reporter is not None:
+            run_listener = combine_listeners(self._lab_reporter.forward, run_listener)
         self._run_listener = run_listener
         self._monitors = Monitors([kind() for kind in _choose_monitors(world.setup)])
         self._feed = self._monitors.feed
@@ -170,6 +183,8 @@ class RunChecker:
 
     def check_all_states(self, hosts: Iterable[Host]) -> None:
         """Send the states of the running nodes to the monitors."""
+        if self._lab_reporter is not None:
+            self._lab_reporter.report_states_if_due(self._world)
         # The first node is checked even if it is unchanged, because the monitors take the current time from the states.
         first = True
         for host in hosts:
@@ -188,7 +203,7 @@ class RunChecker:
         replica = host.replica
         if replica is None or replica.raft is None:
             return
-        if self._run_listener is not None:
+        if self._sends_full_states:
             now = host.node_time_us()
             self.check_event(build_node_state(replica, host.metrics(now), now, self._world.now))
             return

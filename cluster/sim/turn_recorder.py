@@ -19,12 +19,13 @@ from cluster.core.raft.ready import Persist, RaftEvent
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.field_changes import FieldTracker, read_fields
-from cluster.telemetry.gossip_trace import GossipTracer, GossipTraceReport
+from cluster.telemetry.gossip_trace import DetectorUpdate, GossipTracer, GossipTraceReport
 from cluster.telemetry.input_kinds import START, input_kind, message_kind
 from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, TraceRecord, TraceReport, Turn
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
+    from cluster.sim.lab_reporter import LabReporter
     from cluster.sim.network import Link
 
 
@@ -48,10 +49,12 @@ class TurnRecorder:
 
     Attributes:
         step_times_us: The simulation time of each step, indexed by step number.
+        lab_reporter: Receives the heartbeats from here, and the run's events from `RunChecker`.
     """
 
-    def __init__(self, on_record: Callable[[TraceRecord], None]) -> None:
+    def __init__(self, on_record: Callable[[TraceRecord], None], lab_reporter: LabReporter | None = None) -> None:
         self._on_record = on_record
+        self.lab_reporter = lab_reporter
         self.step_times_us = array("q", (0,))
         self._step = self._callback_id = 0
         self._now: Micros = 0
@@ -73,6 +76,11 @@ class TurnRecorder:
     def begin_run(self, now: Micros) -> None:
         """Set the time of step 0."""
         self.step_times_us[0] = self._now = now
+
+    @property
+    def step(self) -> int:
+        """The step that is being recorded."""
+        return self._step
 
     def begin_step(self, step: int, callback_id: int, now: Micros) -> None:
         """Start step number `step`, which runs the callback `callback_id` at time `now`."""
@@ -164,6 +172,9 @@ class TurnRecorder:
         self._effects = effects
         tracer = self._hosts[self._host.node].gossip_tracer
         self._gossip_reports = tracer.trace_turn(self._input, effects, self._now + self._ahead_us)
+        for report in self._gossip_reports:
+            if self.lab_reporter is not None and isinstance(report, DetectorUpdate):
+                self.lab_reporter.record_heartbeats(self._host.node, report)
 
     def record_input_queued(self, host: Host) -> None:
         """Record that the input of the current step is queued, because `host` is paused."""

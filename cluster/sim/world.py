@@ -30,7 +30,7 @@ from cluster.sim.reenactment.steered_host import SteeredHost
 from cluster.sim.reenactment.steered_link import SteeredLink
 from cluster.sim.reenactment.steered_script import SteeredScriptRun
 from cluster.sim.rng import SeededRng
-from cluster.sim.run_checker import RunChecker, RunListener, ViolationFound
+from cluster.sim.run_checker import RunChecker, RunListener, ViolationFound, combine_listeners
 from cluster.sim.run_policy import build_policy
 from cluster.sim.schedule_run import ScheduleRun
 from cluster.sim.script_clients import SteadyWriter
@@ -47,7 +47,6 @@ from cluster.telemetry.events import (
     LabOpened,
     ProcessChanged,
 )
-from cluster.telemetry.history_line import HistoryLine
 
 STATE_INTERVAL_US: Micros = 100 * MS  # between two samples of the nodes' states for the checkers
 
@@ -87,7 +86,7 @@ class World:
         self.trace_hasher = TraceHasher()
         self.script_run = _build_script_run(self, setup)
         if self.script_run is not None and self.script_run.needs_events:
-            run_listener = _combine_listeners(self.script_run.on_event, run_listener)
+            run_listener = combine_listeners(self.script_run.on_event, run_listener)
         self.checker = RunChecker(self, run_listener)
         self.gossip_checker = GossipChecker(self)
         self.tuner = Tuner(self)
@@ -268,12 +267,3 @@ def _build_script_run(world: World, setup: Setup) -> ScriptRun | None:
     if not setup.script:
         return None
     return Revision1ScriptRun(world, setup.script) if setup.script_revision == 1 else ScriptRun(world, setup.script)
-
-
-def _combine_listeners(first: RunListener, second: RunListener | None) -> RunListener:
-    def notify_both(event: Event | HistoryLine) -> None:
-        first(event)
-        if second is not None:
-            second(event)
-
-    return notify_both

@@ -24,10 +24,14 @@ _REQUEST_FIELD: Final = re.compile(r'"(type|key|value)": ?"?([^",{}\[\]]+)')
 
 def name_last_entries(log: Log) -> tuple[str, ...]:
     first = max(log.first_index, log.last_index - NAMED_ENTRIES_MAX + 1)
-    return tuple(_name_entry(entry)[:_NAME_CHARS_MAX] for entry in log.slice(first, log.last_index))
+    return tuple(name_entry(entry) for entry in log.slice(first, log.last_index))
 
 
-def _name_entry(entry: Entry) -> str:
+def name_entry(entry: Entry) -> str:
+    return _describe_entry(entry)[:_NAME_CHARS_MAX]
+
+
+def _describe_entry(entry: Entry) -> str:
     if entry.kind != EntryKind.COMMAND:
         return "no-op" if entry.kind == EntryKind.NOOP else "config"
     try:

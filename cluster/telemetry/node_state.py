@@ -65,7 +65,7 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
         fsync_us=metrics.fsync_us,
         peer_statuses=beliefs,
         gossip_rounds=replica.gossip.rounds,
-        membership_digest=_membership_digest(replica.node, beliefs),
+        membership_digest=digest_membership(replica.node, beliefs),
         sent=metrics.sent,
         received=metrics.received,
         dropped=metrics.dropped,
@@ -97,7 +97,7 @@ def _build_beliefs(replica: Replica, now: Micros) -> tuple[events.PeerStatus, ..
     )
 
 
-def _membership_digest(node: NodeId, beliefs: tuple[events.PeerStatus, ...]) -> int:
+def digest_membership(node: NodeId, beliefs: tuple[events.PeerStatus, ...]) -> int:
     """Return a checksum of the nodes that `node` considers alive, including itself."""
     live = sorted_by_number([node, *(belief.node for belief in beliefs if belief.alive)])
     return zlib.crc32(",".join(live).encode())

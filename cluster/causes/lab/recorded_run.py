@@ -11,11 +11,14 @@ Invariants:
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
+from cluster.causes.lab.event_steps import build_step_views
 from cluster.causes.lab.in_flight import WireMessage
 from cluster.causes.lab.merging import TraceMerger
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.lab.step_views import StepViews
 from cluster.causes.logged_run import LoggedRun
 from cluster.causes.step_times import StepTimes
 from cluster.causes.trace import RunTrace
@@ -48,6 +51,8 @@ class RecordedRun(LoggedRun):
         self.over = over  # whether the run has ended
         self._merger = TraceMerger(lambda record: self.trace.add(record), opened.at_us)
         self.violation: RecordedViolation | None = None
+        self.step_views: StepViews | None = None
+        self._host_times_us = self._merger.clock.keep_host_times() if over else ()
 
     @property
     def trace(self) -> RunTrace:
@@ -85,6 +90,10 @@ class RecordedRun(LoggedRun):
             self._trace = self.trace.trimmed_to(step, self.nodes)
             self.step_times.discard_before(step, keep=[event.step for event in self.trace.events])
             self._merger.in_flight.forget_up_to(step)
+
+    def add_step_views(self, events: Iterable[Event]) -> None:
+        """Set `step_views` from all events of an ended lab, whose trace is complete."""
+        self.step_views = build_step_views(events, self.trace, self._host_times_us)
 
     def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this content, or None if its sending was not traced."""

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from array import array
 from collections import deque
+from collections.abc import Sequence
 
 from cluster.causes.step_times import StepTimes
 from cluster.core.types import Micros
@@ -15,6 +17,7 @@ class TraceClock:
 
     def __init__(self, began_host_us: Micros) -> None:
         self.step_times = StepTimes()
+        self._host_times_us: array[int] | None = None
         self._zero_host_us = began_host_us  # moves forward by the length of each freeze
         self._frozen_since_host_us: Micros = 0
         self._freezes: deque[tuple[Micros, Micros]] = deque(maxlen=_FREEZES_MAX)  # host times of start and end
@@ -22,6 +25,11 @@ class TraceClock:
     @property
     def is_frozen(self) -> bool:
         return bool(self._frozen_since_host_us)
+
+    def keep_host_times(self) -> Sequence[Micros]:
+        """Return a growing sequence with the host time of each step. Call this before the first step."""
+        self._host_times_us = array("q", (self._zero_host_us,))
+        return self._host_times_us
 
     def freeze(self, host_us: Micros) -> None:
         self._frozen_since_host_us = self._frozen_since_host_us or host_us
@@ -33,6 +41,8 @@ class TraceClock:
             self._frozen_since_host_us = 0
 
     def add_step(self, host_us: Micros) -> tuple[int, Micros]:
+        if self._host_times_us is not None:
+            self._host_times_us.append(max(host_us, self._host_times_us[-1]))
         return self.step_times.add_step((self._frozen_since_host_us or host_us) - self._zero_host_us)
 
     def to_trace_time(self, host_us: Micros) -> Micros:

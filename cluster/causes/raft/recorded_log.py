@@ -34,7 +34,7 @@ def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]
     entries = {
         (index, entry.term): entry
         for turn in trace.turns_of(node, step)
-        for index, entry in _entries_in_messages(turn).items()
+        for index, entry in find_carried_entries(turn).items()
     }
     lines = []
     for index in range(max(first, last - ENTRIES_SHOWN_MAX + 1), last + 1):
@@ -59,7 +59,7 @@ def format_entry_line(index: int, term: int, commit_index: int, durable_index: i
     return f"{index:>6}  term {term or '?'}  {state:<9}  {description}"
 
 
-def _entries_in_messages(turn: Turn) -> dict[int, Entry]:
+def find_carried_entries(turn: Turn) -> dict[int, Entry]:
     """Return the entries, by index, that a node received or sent while it handled one input (`turn`).
 
     If a received and a sent entry have the same index, return the received one.

@@ -9,10 +9,10 @@ from cluster.core.detect.detector import FailureDetector
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS, NODES_MAX, SECOND
 from cluster.net.wire import CONTROL
-from cluster.node.heartbeat_log import HeartbeatLog
 from cluster.telemetry import events as e
 from cluster.telemetry.control import Welcome
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.heartbeat_log import HeartbeatLog
 from cluster.telemetry.heartbeat_reports import (
     ARCHIVE_BYTES_MAX,
     ARCHIVE_US,
@@ -48,7 +48,7 @@ def test_sample_reproduces_the_detector_state():
     arrivals_us = (100 * MS, 190 * MS, 300 * MS, 400 * MS)
     detector, log = detector_with_arrivals(arrivals_us)
     now, offset_us = 780 * MS, 5 * SECOND  # the node's clock differs from the machine's
-    view = view_of(state("n1", now + offset_us, heartbeats=log.take_report(detector, now)))
+    view = view_of(state("n1", now + offset_us, heartbeats=log.take_report(detector.inspect_all(now), now)))
     (sample,), snapshot = peer_samples(view, "n1", "n2"), detector.inspect("n2", now)
     assert sample.arrivals_us == tuple(at_us + offset_us for at_us in arrivals_us)
     assert (sample.mean_us, sample.std_us) == (snapshot.mean_us, round(snapshot.std_us, -3))
@@ -61,7 +61,9 @@ def test_sample_reproduces_the_detector_state():
 def test_each_report_has_only_the_newest_arrivals_since_the_last():
     arrivals_us = tuple(range(MS, 21 * MS, MS))
     detector, log = detector_with_arrivals(arrivals_us)
-    view = view_of(*(state("n1", now, heartbeats=log.take_report(detector, now)) for now in (30 * MS, 40 * MS)))
+    view = view_of(
+        *(state("n1", now, heartbeats=log.take_report(detector.inspect_all(now), now)) for now in (30 * MS, 40 * MS))
+    )
     assert [sample.arrivals_us for sample in peer_samples(view, "n1", "n2")] == [arrivals_us[-ARRIVALS_MAX:], ()]
 
 

@@ -10,7 +10,8 @@ from collections.abc import Iterable
 from functools import partial
 
 from cluster.commands.tuning import Tuning
-from cluster.core.detect.detector import FailureDetector
+from cluster.core.detect.events import SubjectSnapshot
+from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerReport, encode_report
 
@@ -31,17 +32,17 @@ class HeartbeatLog:
         for peer in peers:
             self._arrivals[peer].append(now)
 
-    def take_report(self, detector: FailureDetector, now: Micros) -> bytes:
+    def take_report(self, snapshots: Iterable[SubjectSnapshot], now: Micros) -> bytes:
         """Encode the arrivals together with the detector's statistics, and start a new log."""
         peers = {
             peer.subject: PeerReport(
-                detector.alive(peer.subject),
+                not peer.convicted[DETECTORS.index(peer.decider)],
                 NO_HEARTBEAT if peer.heartbeat_age_us < 0 else _round_ms(peer.silence_us),
                 _round_ms(peer.mean_us),
                 _round_ms(peer.std_us),
                 [_round_ms(now - arrival) for arrival in self._arrivals.get(peer.subject, ())],
             )
-            for peer in detector.inspect_all(now)
+            for peer in snapshots
         }
         self._arrivals.clear()
         return encode_report(self.tuning, peers)
