@@ -415,6 +415,7 @@ def _open_recording(
             print_warnings(warnings[-1:])
         if isinstance(run, ObservedRun):
             return RequestDebugger(run, _write_output_file), warnings
+        run.add_step_views(recording.events(0, recording.event_count))
         return ReadOnlyDebugger(run, _write_output_file), warnings
     finally:
         recording.close()

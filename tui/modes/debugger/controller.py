@@ -28,7 +28,9 @@ from tui.modes.debugger.navigator import DiagramNavigator
 from tui.modes.debugger.panes import causality, selection, shown_nodes
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.why import explain_missing_causes
-from tui.modes.debugger.state import DebuggerState, RunSource
+from tui.modes.debugger.picture_keys import PICTURE_BY_ACTION
+from tui.modes.debugger.picture_selector import PictureSelector
+from tui.modes.debugger.state import DebuggerState, Picture, RunSource
 from tui.modes.debugger.target import DebugTarget
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.controller import LabController
@@ -45,7 +47,7 @@ if TYPE_CHECKING:
     from tui.modes.debugger.why_key import WhyKey
 
 # Pane numbers, as in `UiState.pane`.
-DIAGRAM_PANE = 1
+DIAGRAM_PANE = 1  # or the picture that takes its place
 MESSAGE_PANE = 2
 WHY_PANE = 3
 COMMAND_TASK_NAME = "run a debugger command"  # identifies the background task
@@ -99,7 +101,11 @@ class DebuggerController(Controller):
             "debug-command": self._line.open,
             "timeline": self._open_tab,
             "why-suspected": lambda: self._get_why_key().press(),
+            "close-picture": partial(self._show_picture, None),
+            **PictureSelector(store).handlers,
         }
+        for name, picture in PICTURE_BY_ACTION.items():
+            self._handlers[name] = partial(self._toggle_picture, picture)
         if target is not None:
             self.attach(target)
 
@@ -209,10 +215,13 @@ class DebuggerController(Controller):
         return True
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Clear `ui.filter` when the user enters or leaves the debugger screen.
+        """Offer the pictures if the run has them, and clear `ui.filter` when the user enters or leaves this screen.
 
         This screen reads the filter as a search pattern, whereas the other screens read it as plain text.
         """
+        has_pictures = self._view.branch.step_views is not None and not selection.debugger_state(ui).is_timeline_tab
+        if has_pictures != selection.debugger_state(ui).has_pictures:
+            ui = ui.with_mode_fields(DebuggerState, has_pictures=has_pictures, picture=None)
         if ui.filter and ui.screen != before.screen and "timeline" in (before.screen, ui.screen):
             return replace(ui, filter="")
         return ui
@@ -299,6 +308,8 @@ class DebuggerController(Controller):
             self._focus_pane(DIAGRAM_PANE)
         elif compared_branches(self._view, self._store.ui) is not None:
             self._toggle_comparison()
+        elif self._state.shown_picture is not None:
+            self._show_picture(None)
         elif (fold := self._navigator.find_enclosing_fold()) is not None:
             self._navigator.collapse_fold(fold)
         elif self._store.ui.filter:
@@ -322,6 +333,18 @@ class DebuggerController(Controller):
         elif not ui.zoom:
             self._focus_pane(MESSAGE_PANE)
             self._store.dispatch(r.FlagToggled("zoom"))
+
+    def _toggle_picture(self, picture: Picture) -> None:
+        # A small terminal shows one pane, so an answer may be covering the picture.
+        is_in_front = self._state.shown_picture is picture and self._store.ui.pane == DIAGRAM_PANE
+        self._show_picture(None if is_in_front or self._state.shows_logs else picture)
+
+    def _show_picture(self, picture: Picture | None) -> None:
+        state = replace(self._state, picture=picture)
+        if state.has_pictures:
+            state = replace(state, is_comparing=False)
+        self._store.dispatch(r.StateChanged(state))
+        self._focus_pane(MESSAGE_PANE if state.shows_logs else DIAGRAM_PANE)
 
     def _toggle_sort_by_side(self) -> None:
         """Toggle the order of the node columns: by node number, or grouped by side of a network partition."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from tui.modes.debugger import picture_keys
 from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES, SHELL_SCOPES
@@ -271,7 +272,7 @@ def scopes(ui: UiState) -> frozenset[str]:
     """
     if ui.mode_state(DebuggerState).is_timeline_tab:
         return SHELL_SCOPES | {"debugger", "lab-and-timeline"}
-    return (SHELL_SCOPES - {"tabs"}) | {"debugger", "edit-run"}
+    return (SHELL_SCOPES - {"tabs"}) | {"debugger", "edit-run"} | picture_keys.scopes(ui.mode_state(DebuggerState))
 
 
 def unavailable_actions(ui: UiState) -> tuple[str, ...]:
@@ -280,4 +281,6 @@ def unavailable_actions(ui: UiState) -> tuple[str, ...]:
 
 
 def footer(ui: UiState) -> Footer:
+    if ui.mode_state(DebuggerState).shown_picture is not None:
+        return Footer(picture_keys.FOOTER_PRIORITIES, unavailable_actions(ui), labels=picture_keys.FOOTER_LABELS)
     return Footer(_FOOTER_PRIORITIES, unavailable_actions(ui))

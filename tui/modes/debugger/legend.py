@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
+from tui.modes.debugger.state import DebuggerState, Picture
+from tui.modes.lab import legend as lab
+from tui.state import UiState
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
 TIME_BAR_SYMBOLS = [
@@ -33,3 +36,16 @@ LEGENDS: dict[str, Legend] = {
         "Time bar": TIME_BAR_SYMBOLS,
     },
 }
+_PICTURE_SYMBOLS = {
+    Picture.CLUSTER: [symbol for symbol in lab.PICTURE_SYMBOLS if symbol not in lab.STORY_SYMBOLS],
+    Picture.LOGS: lab.LEGENDS["raft"]["Logs"],
+    Picture.GOSSIP: lab.LEGENDS["gossip"]["Rumor spread"],
+    Picture.PHI: lab.LEGENDS["detector"]["Failure detection"],
+}
+
+
+def choose_legend(ui: UiState) -> Legend:
+    picture = ui.mode_state(DebuggerState).shown_picture
+    if picture is None:
+        return LEGENDS[ui.screen]
+    return {"Picture": _PICTURE_SYMBOLS[picture], **LEGENDS[ui.screen]}

@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from tui.modes.debugger import keys
+from tui.modes.debugger import keys, picture_keys
+from tui.modes.debugger.state import DebuggerState
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
@@ -31,13 +32,14 @@ class DebuggerMode(Mode["DebuggerController"]):
         "message": "tui.modes.debugger.panes.message",
         "debugger_narrator": "tui.modes.debugger.panes.narrator",
         "other_branch": "tui.modes.debugger.panes.other_branch",
+        "step_picture": "tui.modes.debugger.panes.step_picture",
         "debugger_why": "tui.modes.debugger.panes.why",
         "debugger_status": "tui.modes.debugger.panes.status",
         "debugger_time_bar": "tui.modes.debugger.panes.time_bar",
         "debugger_title": "tui.modes.debugger.panes.title",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
-    actions = keys.ACTIONS
+    actions = (*keys.ACTIONS, *picture_keys.ACTIONS)
     topics = keys.HELP_HEADING_BY_GROUP
 
     def __init__(self, run: DebugTarget | None = None) -> None:
@@ -55,6 +57,9 @@ class DebuggerMode(Mode["DebuggerController"]):
         return keys.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.debugger.legend import LEGENDS
+        from tui.modes.debugger.legend import choose_legend
 
-        return ModeHelp(LEGENDS[ui.screen], hidden=keys.unavailable_actions(ui))
+        hidden = keys.unavailable_actions(ui)
+        if ui.mode_state(DebuggerState).shown_picture is not None:
+            hidden += ("columns-by-side", "columns-of-voters")  # a picture has no columns
+        return ModeHelp(choose_legend(ui), hidden=hidden)

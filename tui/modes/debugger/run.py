@@ -23,6 +23,7 @@ from cluster.causes.debuggable_run import DebuggableRun
 from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
 from cluster.causes.diagram import Diagram
 from cluster.causes.diagram_rows import HELD, DiagramRow
+from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.logged_run import LoggedRun
 from cluster.causes.own.application.debugger import RequestDebugger
 from cluster.causes.own.application.queries import EntryMatch
@@ -37,6 +38,7 @@ from cluster.causes.rendering import format_violation
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros
 from cluster.external.logs.debugging import LogRun
+from cluster.sim.branch import Branch as SimulatedBranch
 from cluster.sim.debugger import Debugger
 from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
@@ -271,5 +273,6 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
         if violation is None
         else run.trace.protocols.name_servers(format_violation(violation.check_name, violation.evidence)),
         line_of_step=run.find_line if isinstance(run, LogRun) else None,
+        step_views=run.step_views if isinstance(run, SimulatedBranch | RecordedRun) else None,
         own_lab=run.opened if isinstance(run, ObservedRun) else None,
     )

@@ -2,7 +2,8 @@
 
 The TIMELINE pane holds the diagram. Below it, MESSAGE shows the selected message, and WHY shows what caused it.
 
-While the user compares two branches, the screen shows two diagrams.
+While the user compares two branches, the screen shows two diagrams. One of the dashboard's pictures can take the
+diagram's place, or stand beside it on a wide terminal.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ from tui.modes.debugger.panes import story
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.why import WHY_PANE
-from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.state import DebuggerState, Picture
 from tui.modes.debugger.view import Branch, DebugView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
-from tui.shell.screen import ModeScreen
+from tui.shell.screen import WIDE_SIZE, ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -29,6 +30,8 @@ BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output 
 _BARS_HEIGHT = 7
 _BORDERS = 2
 _DIAGRAM_HEIGHT_MIN = 11  # eight rows, above the larger panes
+_PICTURE_HEIGHT_MIN = 17  # as at 80x24
+_PICTURES_HINT: Row = (("   1 2 3 7 ", "key"), ("pictures", "dim"))
 _STACKED_DIAGRAM_HEIGHT_MIN = 4  # only the selected row, above a long story on a small terminal
 
 
@@ -51,9 +54,12 @@ class DebuggerScreen(ModeScreen):
     _compared_branches: tuple[Branch, Branch] | None = None
     _shows_output = _shows_logs = _why_focused = _why_has_entries = _offers_story = False
     _story_branch: Branch | None = None  # whose story is shown
+    _picture: Picture | None = None
+    _offers_pictures = False
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
+            yield self.framed("step_picture", has_border=False)
             yield self.framed("diagram")
             yield self.framed("other_branch")
         with Horizontal(id="below"):
@@ -64,6 +70,9 @@ class DebuggerScreen(ModeScreen):
         panes = self.PANES if not self._shows_output else (*self.PANES[:-1], self.WHY_PANE_WITH_OUTPUT)
         if self._story_branch is not None:
             panes = (*panes[:-1], self.WHY_PANE_WITH_STORY)
+        if self._picture is not None:
+            diagram = panes[:1] if self.size.width >= WIDE_SIZE[0] else ()
+            return (Pane("step_picture", self._picture.value), *panes[1:], *diagram)
         if self._shows_logs:
             panes = (panes[0], self.MESSAGE_PANE_WITH_LOGS, *panes[2:])
         return (*panes, self.OTHER_BRANCH_PANE) if self._compared_branches is not None else panes
@@ -78,6 +87,7 @@ class DebuggerScreen(ModeScreen):
         before = (self._compared_branches is None, self.has_class("-answers"), self._story_branch)
         if (branches is None, is_why_wide, story_branch) != before:
             self._layout_key = ()
+        self._place_picture(ui.mode_state(DebuggerState))
         self._story_branch = story_branch
         self._offers_story = view.branch.story is not None and not ui.mode_state(DebuggerState).is_timeline_tab
         self._compared_branches = branches
@@ -89,6 +99,18 @@ class DebuggerScreen(ModeScreen):
         self.set_class(self._shows_logs, "-logs")
         self.set_class(is_why_wide, "-answers")
         return super().repaint(view, ui, position)
+
+    def _place_picture(self, state: DebuggerState) -> None:
+        picture = state.shown_picture
+        self._offers_pictures = state.has_pictures and picture is None
+        self.SHADES_NARRATION = picture is not None
+        self.set_class(picture is not None, "-picture")
+        self.set_class(picture is not None and self.size.width < WIDE_SIZE[0], "-no-diagram")
+        if picture is not self._picture and self.is_mounted:
+            self._picture = picture
+            self._layout_key = ()
+            # The other pictures have their own headings.
+            self._find_widget("step_picture").set_framed(False, has_rule=picture in (Picture.CLUSTER, Picture.LOGS))
 
     def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Keep a comparison's diagrams, or the story and its steps, together on a terminal that shows only one pane."""
@@ -106,6 +128,8 @@ class DebuggerScreen(ModeScreen):
             needed = len(list(story.render_story(self._story_branch, width - _BORDERS))) + _BORDERS
             wanted = needed if self.single else max(needed, BOTTOM_PANES_HEIGHT)
         room = self.size.height - _BARS_HEIGHT - (_STACKED_DIAGRAM_HEIGHT_MIN if self.single else _DIAGRAM_HEIGHT_MIN)
+        if self._picture is not None and not self.has_class("-answers"):
+            room = self.size.height - _BARS_HEIGHT - _PICTURE_HEIGHT_MIN
         self.query_one("#below").styles.height = "1fr" if self.single and not stacked else max(0, min(wanted, room))
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
@@ -118,6 +142,8 @@ class DebuggerScreen(ModeScreen):
             messages = view.branch.message_count
             noun = "message"
             hint: Row = (("   s ", "key"), ("story", "dim")) if self._offers_story else ()
+            if self._offers_pictures:
+                hint += _PICTURES_HINT
             if view.branch.trace.protocols.server_names:  # most rows are log lines and operations
                 messages, noun = view.branch.step_count, "step"
                 hint += (("   l ", "key"), ("log lines", "dim"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
+from tui.modes.lab.state import LabState
 from tui.state import ModeState
 
 LOADING_NOTICE = "loading messages …"
@@ -15,6 +16,15 @@ class RunSource(Enum):
     SIMULATION = auto()
     LIVE = auto()
     RECORDING = auto()
+
+
+class Picture(Enum):
+    """A picture of the dashboard that the debugger can show at its selected step. The value is its title."""
+
+    CLUSTER = "CLUSTER"
+    LOGS = "RAFT LOGS"
+    GOSSIP = "GOSSIP"
+    PHI = "FAILURE DETECTION"
 
 
 class DebuggerState(ModeState, frozen=True):
@@ -33,7 +43,9 @@ class DebuggerState(ModeState, frozen=True):
         notice: A line of feedback, such as why the last key had no effect.
         sort_by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
         voters_only: Whether only Raft voters have a column. If None, this depends on the cluster size.
-        shows_logs: Whether the logs of user-supplied nodes replace the MESSAGE pane.
+        has_pictures: Whether the run has all pictures. A run of user-supplied nodes has only the logs.
+        picture: The picture that the user has opened, if any.
+        picture_selection: The rumor, the observer and the peer that the pictures show.
         shows_story: Whether the story of their failure replaces the causes in the WHY pane.
         story_selection: The name of a branch, and the index of the selected line of its story.
     """
@@ -52,9 +64,21 @@ class DebuggerState(ModeState, frozen=True):
     notice: str = ""
     sort_by_side: bool = False
     voters_only: bool | None = None
-    shows_logs: bool = False
+    has_pictures: bool = False
+    picture: Picture | None = None
+    picture_selection: LabState = LabState(selected_node="")
     shows_story: bool = False
     story_selection: tuple[str, int] = ("", 0)
+
+    @property
+    def shown_picture(self) -> Picture | None:
+        """The picture of the built-in cluster that takes the diagram's place. A comparison needs that place."""
+        return self.picture if self.has_pictures and not self.is_comparing else None
+
+    @property
+    def shows_logs(self) -> bool:
+        """Whether the logs of user-supplied nodes replace the MESSAGE pane."""
+        return self.picture is Picture.LOGS and not self.has_pictures
 
     @property
     def match_text(self) -> str:

@@ -11,6 +11,7 @@ import msgspec
 
 from cluster.causes.diagram_rows import DiagramRow
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.lab.step_views import StepViews
 from cluster.causes.own.application.timeline import Entry, RequestTimeline
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.reasons import Reason
@@ -34,6 +35,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
         fork_step: The step of `parent` after which this branch diverges.
         fork_command: The command that created this branch.
         violation: The invariant violation at the last step, with its evidence; "" if there is none so far.
+        step_views: The dashboard's view at each step, if the run has the pictures of the built-in cluster.
         own_lab: Describes the lab, if its nodes are user-supplied.
         story, story_steps: The story of such a lab's failure, and the step of each of its lines.
         requests: Those of an application.
@@ -54,6 +56,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     fork_step: int = 0
     fork_command: str = ""
     violation: str = ""
+    step_views: StepViews | None = None
     own_lab: LabOpened | None = None
     story: FailureStory | None = None
     story_steps: tuple[int, ...] = ()

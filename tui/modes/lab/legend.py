@@ -49,6 +49,10 @@ _CLUSTER_SYMBOLS = [
     Symbol("◉", "good", "nodes that have the rumor", "@"),
     Symbol("φ", "warn", "suspicion level: the chance of a false positive is 1 in 10^φ"),
 ]
+STORY_SYMBOLS = [
+    Symbol("├ └", "line", "in EVENTS: what followed the action above", "+"),
+    Symbol("▾", "text", "in EVENTS: a leader steps down", "v"),
+]
 PICTURE_SYMBOLS = [
     Symbol("▶ ◀", "cursor", "selected node"),
     Symbol("┏━┳┓┃", "leader", "links from a leader", "+=+"),
@@ -61,8 +65,7 @@ PICTURE_SYMBOLS = [
     Symbol("└─┘▲", "good", "path of the rumor", "+-+^"),
     Symbol("■■···", "warn", "an observer's φ, up to the threshold", "##..."),
     Symbol("n9?", "bad", "suspected by most of the running nodes"),
-    Symbol("├ └", "line", "in EVENTS: what followed the action above", "+"),
-    Symbol("▾", "text", "in EVENTS: a leader steps down", "v"),
+    *STORY_SYMBOLS,
 ]
 REPLAY_SYMBOLS = [
     Symbol("▶ ‖", "text", "playing, paused", "> ="),

@@ -43,6 +43,7 @@ class LabState(ModeState, frozen=True):
         undo_description: What the undo key would revert.
         unusable_actions: The names of the actions whose command the lab would reject now.
         episode_reports: The data of the episode that the failure detector chart holds.
+        step_pair: In the debugger, the observer and the peer of a suspicion that changes at the selected step.
     """
 
     selected_node: NodeId = "n1"
@@ -59,11 +60,17 @@ class LabState(ModeState, frozen=True):
     undo_description: StatusText = StatusText()
     unusable_actions: frozenset[str] = frozenset()
     episode_reports: EpisodeReports = EpisodeReports()
+    step_pair: tuple[NodeId, NodeId] | None = None
 
 
 def is_phi_chart_shown(ui: UiState) -> bool:
     """Return whether the Phi screen shows the second of its two panes. Pane numbers wrap around."""
     return ui.screen == "detector" and ui.pane % 2 == 0
+
+
+def is_in_debugger(ui: UiState) -> bool:
+    """Return whether the debugger shows the picture. It has no second page there, and ↑ ↓ select a step."""
+    return ui.screen == "timeline"
 
 
 def is_topology_maximized(ui: UiState) -> bool:

@@ -21,7 +21,7 @@ from cluster.causes.own.run import ObservedRun
 from cluster.causes.participants import is_node
 from cluster.causes.violations import list_violations
 from cluster.telemetry.observed import ObservedMessage
-from tui.modes.debugger.controller import DIAGRAM_PANE, MESSAGE_PANE, WHY_PANE, DebuggerController
+from tui.modes.debugger.controller import DIAGRAM_PANE, WHY_PANE, DebuggerController
 from tui.modes.debugger.navigator import DiagramNavigator
 from tui.modes.debugger.panes import causality, selection, story, why
 from tui.modes.debugger.run import DebugRun
@@ -78,7 +78,6 @@ class ProgramDebuggerController(DebuggerController):
     def __init__(self, context: Context, target: DebugTarget | None) -> None:
         super().__init__(context, target)
         self._handlers["open-pdb"] = partial(self.run_command, "pdb")
-        self._handlers["toggle-logs"] = self._toggle_logs
         self._handlers["show-story"] = self._show_story
         self._handlers["toggle-log-lines"] = lambda: self._dashboard.run_in_background(self._toggle_log_lines(), "logs")
 
@@ -163,10 +162,6 @@ class ProgramDebuggerController(DebuggerController):
         # No message has the ID -1, so the fold around the step stays closed.
         self._store.dispatch(StateChanged(replace(self._state, expanded_folds=())))
         self._navigator.go_to(selection.last_step_with_row(self._view.branch, step), -1)
-
-    def _toggle_logs(self) -> None:
-        self._store.dispatch(StateChanged(replace(self._state, shows_logs=not self._state.shows_logs)))
-        self._focus_pane(MESSAGE_PANE if self._state.shows_logs else DIAGRAM_PANE)  # a small terminal shows one pane
 
     def row_text(self) -> str:
         panes = (message.rows, why.rows)

@@ -6,7 +6,10 @@ message back from its receiver, and then deliver, drop, delay, duplicate or edit
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from tui.modes.debugger import keys as debugger_keys
+from tui.modes.debugger.picture_keys import TOGGLE_LOGS
 from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.own.keys import with_descriptions
 from tui.modes.own.state import InterceptionState
@@ -87,13 +90,9 @@ _OPEN_PDB = Action(
     keywords="source debugger, breakpoint",
 )
 # In the dashboard, the same key opens the Raft screen.
-_TOGGLE_LOGS = Action(
-    name="toggle-logs",
+_TOGGLE_LOGS = replace(
+    TOGGLE_LOGS,
     scope="edit-run",
-    keys=("2",),
-    key_label="2",
-    group="debugger",
-    label="Logs",
     description="Show or hide the logs, terms and votes that the nodes have reported at the selected step.",
 )
 _SHOW_STORY = Action(

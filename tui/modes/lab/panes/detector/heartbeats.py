@@ -13,7 +13,7 @@ from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis
 from tui.modes.lab.panes.detector.reading import find_outage_cause, find_present_cause, is_late, is_suspended
 from tui.modes.lab.panes.suspicion import convicted_peers, format_phi, name_phi
-from tui.modes.lab.state import CHART_SPANS_S, LabState
+from tui.modes.lab.state import CHART_SPANS_S, LabState, is_in_debugger
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import duration, join_names, merge_spans, window_around
@@ -45,7 +45,7 @@ def render_heartbeats(view: ClusterView, ui: UiState, pair: NodePair, width: int
     if len(peers) > room:
         room = max(1, room - 1)
     shown = [peers[index] for index in window_around(len(peers), peers.index(pair.peer), room)]
-    lines = [_render_title(state, pair.observer, span_s, width)]
+    lines = [_render_title(ui, pair.observer, span_s, width)]
     for peer in shown:
         marker = "▸" if peer == state.selected_node else " "
         name = (f"{marker}{peer:<3}", "cursor" if peer == pair.peer else "text")
@@ -56,10 +56,11 @@ def render_heartbeats(view: ClusterView, ui: UiState, pair: NodePair, width: int
     return lines[:height]
 
 
-def _render_title(state: LabState, observer: NodeId, span_s: int, width: int) -> Row:
+def _render_title(ui: UiState, observer: NodeId, span_s: int, width: int) -> Row:
     title = ((f"HEARTBEATS AT {observer}", "heading"), (f"  last {span_s} s", "dim"))
-    keys: Row = (("↑↓", "key"), (" peer  ", "dim"), ("< >", "key"), (" observer", "dim"))
-    if state.observer_node:
+    peer_keys = "[ ]" if is_in_debugger(ui) else "↑↓"
+    keys: Row = ((peer_keys, "key"), (" peer  ", "dim"), ("< >", "key"), (" observer", "dim"))
+    if ui.mode_state(LabState).observer_node:
         return render_rule(title, width, (*keys, ("  a", "key"), (" auto", "dim")), keys)
     return render_rule(title, width, keys)
 

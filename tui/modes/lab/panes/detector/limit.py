@@ -17,6 +17,7 @@ from tui.modes.lab.panes.detector.plot import HEAVY_LINE, HEAVY_LINE_ASCII, Time
 from tui.modes.lab.panes.detector.reading import Reading, choose_phi_detector, find_countdown_us, is_late, is_suspended
 from tui.modes.lab.panes.detector.silences import list_gaps_us
 from tui.modes.lab.panes.suspicion import name_phi
+from tui.modes.lab.state import is_in_debugger
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
@@ -55,7 +56,7 @@ def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, h
     for y, detector in enumerate(detectors, axis_row + 1):
         _draw_lane(canvas, axis, ui, y, reading, detector)
         canvas.put(width - _RESULT_WIDTH + 1, y, *_describe_result(view, reading, detector))
-    return [_render_title(view, reading, width), *canvas.to_rows(), _render_formula(sample)]
+    return [_render_title(view, ui, reading, width), *canvas.to_rows(), _render_formula(sample)]
 
 
 def style_of(detector: str) -> str:
@@ -73,7 +74,7 @@ def _x_at(axis: TimeAxis, silence_us: Micros) -> int:
     return axis.left_x + min(axis.column_at(silence_us), axis.column_count - 1)
 
 
-def _render_title(view: ClusterView, reading: Reading, width: int) -> Row:
+def _render_title(view: ClusterView, ui: UiState, reading: Reading, width: int) -> Row:
     observer, peer = reading.pair
     verb = "SUSPECTS" if reading.is_suspected else "TRUSTS"
     when = ""
@@ -83,6 +84,8 @@ def _render_title(view: ClusterView, reading: Reading, width: int) -> Row:
         when = f"  {age_us // SECOND} s ago" if age_us >= SECOND else "  just now"
     title = ((f"WHY {observer} {verb} {peer}", "heading"), (when, "warn"))
     caption = ("time since last heartbeat →", "dim")
+    if is_in_debugger(ui):
+        return render_rule(title, width, (caption,))
     key: Row = (("tab", "key"), (" 4 detectors", "dim"))
     return render_rule(title, width, (caption, ("  ", ""), *key), key)
 

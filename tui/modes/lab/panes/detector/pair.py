@@ -42,6 +42,8 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
     if len(view.nodes) < 2:
         return None
     state = ui.mode_state(LabState)
+    if state.step_pair is not None and view.nodes.keys() >= set(state.step_pair):
+        return NodePair(*state.step_pair)
     if not state.observer_node and (pair := most_notable_pair(view)) is not None:
         return pair
     peer = state.selected_node if state.selected_node in view.nodes else next(iter(view.nodes))

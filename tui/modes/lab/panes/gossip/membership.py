@@ -22,7 +22,7 @@ _RANGE_LENGTH_MIN = 4  # three names are easier to read than "n1–n3"
 _NAMES_WIDTHS = (60, 30, 20, 12, 0)  # a list of names gets the first of these with which its line fits
 
 
-def render_views(view: ClusterView, width: int, height: int) -> list[Row]:
+def render_views(view: ClusterView, width: int, height: int, *, offers_matrix: bool = True) -> list[Row]:
     """Return a rule and a line for each view, the most common first, in at most `height` rows."""
     # Nodes on different sides need separate lines even for the same view, because different peers are cut off.
     by_view: dict[tuple[int, frozenset[NodeId]], list[NodeState]] = defaultdict(list)
@@ -32,7 +32,8 @@ def render_views(view: ClusterView, width: int, height: int) -> list[Row]:
     view_count = len({digest for digest, _ in by_view})
     summary = f"  {view_count} views of who is alive" if view_count > 1 else "  who is seen as alive"
     title = (("MEMBERSHIP", "heading"), (summary, "warn" if view_count > 1 else "dim"))
-    lines = [render_rule(title, width, (("tab", "key"), (" lag matrix", "dim")))]
+    key: Row = (("tab", "key"), (" lag matrix", "dim")) if offers_matrix else ()
+    lines = [render_rule(title, width, key)]
     if not groups:
         return [*lines, ((" No node is reporting.", "dim"),)]
     shown = groups if len(groups) < height else groups[: height - 2]

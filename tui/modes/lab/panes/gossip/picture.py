@@ -10,7 +10,7 @@ from tui.modes.lab.overview import list_rumours, select_rumour
 from tui.modes.lab.panes.gossip.curve import render_curve
 from tui.modes.lab.panes.gossip.membership import render_views
 from tui.modes.lab.panes.gossip.tree import render_tree
-from tui.modes.lab.state import LabState
+from tui.modes.lab.state import LabState, is_in_debugger
 from tui.state import Row, UiState
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import clip, fit
@@ -25,7 +25,8 @@ _LARGE_TREE_NODES = 10  # a smaller tree fits at 80x24, and leaves more rows to 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     rumour = select_rumour(view, ui)
-    views = render_views(view, width, max(_VIEWS_HEIGHT_MIN, height // 4 if rumour else height - 3))
+    views_height = max(_VIEWS_HEIGHT_MIN, height // 4 if rumour else height - 3)
+    views = render_views(view, width, views_height, offers_matrix=not is_in_debugger(ui))
     if rumour is None:
         empty: list[Row] = [render_rule((("RUMOR", "heading"),), width), ((" No rumor yet.", "dim"),), ()]
         return fit([*empty, *views], width, height, ascii=ui.ascii)

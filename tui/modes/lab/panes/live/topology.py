@@ -14,6 +14,7 @@ from tui.modes.lab.overview import build_overview
 from tui.modes.lab.panes.live.nodes import LAG_ENTRIES_MAX, QUORUM_STYLES, describe_pending_membership_change
 from tui.modes.lab.panes.live.scene_builder import SceneBuilder
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, convicted_peers, format_phi, reported_phi_tenths
+from tui.modes.lab.state import is_in_debugger
 from tui.state import Row, UiState
 from tui.widgets.cluster_picture.scene import Label, Opinion
 
@@ -96,7 +97,8 @@ class LabSceneBuilder(SceneBuilder):
         if state.role != "leader":
             yield self._describe_progress(state)
         elif (quorum := cluster_status(self.view)).status == QUORUM and quorum.leader == node:
-            yield Label((f"{self._writes_per_s:.0f} writes/s", f"{self._writes_per_s:.0f}/s"))
+            rate = Label((f"{self._writes_per_s:.0f} writes/s", f"{self._writes_per_s:.0f}/s"))
+            yield self._describe_healthy(state, rate)
         else:
             yield Label(("cannot commit", "no commits", "stuck"))
 
@@ -115,4 +117,10 @@ class LabSceneBuilder(SceneBuilder):
         is_walled = self.view.nodes[follower.node].side != self.view.nodes[leader.node].side
         if is_walled or self.overview.states[follower.node] == "candidate":
             return Label(("no leader", ""), "dim")
-        return Label(("in sync", "synced"), "dim")
+        return self._describe_healthy(follower, Label(("in sync", "synced"), "dim"))
+
+    def _describe_healthy(self, state: NodeState, trend: Label) -> Label:
+        """Return the note of a node without problems. A trend is wrong for one step, such as a leader's first."""
+        if is_in_debugger(self._ui):
+            return Label((f"commit {state.commit}", f"✓{state.commit}"), trend.style)
+        return trend
