@@ -16,7 +16,7 @@ from cluster.causes.trace import RunTrace
 from cluster.commands.state_conditions import FieldValue
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.observed import StateChanged, read_field
-from cluster.telemetry.reported_state import ReportedState
+from cluster.telemetry.reported_state import ReportedState, to_raft_role
 from cluster.telemetry.turns import Turn
 from cluster.text.plaintext import mask_controls
 
@@ -62,7 +62,7 @@ def list_fields(state: ReportedState) -> tuple[tuple[str, FieldValue], ...]:
 def build_state_effects(change: StateChanged) -> StateEffects:
     before, after = change.before, change.after
     fields = tuple(
-        (mask_controls(name), read_field(before, name), read_field(after, name))
+        (mask_controls(name), _spell_out_field(before, name), _spell_out_field(after, name))
         for name in after.fields | before.fields
         if before.fields.get(name) != after.fields.get(name)
     )
@@ -75,6 +75,14 @@ def build_state_effects(change: StateChanged) -> StateEffects:
     appended = (log.changed_index, log.last_index) if 0 < log.changed_index <= log.last_index else None
     compacted = (before.log.first_index, log.first_index - 1) if log.first_index > before.log.first_index else None
     return replace(effects, deleted=change.deleted_range, appended=appended, compacted=compacted)
+
+
+def _spell_out_field(state: ReportedState, name: str) -> FieldValue:
+    """Return a field's value for a sentence. A role such as `primary` keeps its name, but `l` becomes `leader`."""
+    value = read_field(state, name)
+    if name == "role" and isinstance(value, str) and len(value) == 1:
+        return to_raft_role(value)
+    return value
 
 
 def list_log(trace: RunTrace, node: NodeId, step: int) -> list[str]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 from itertools import dropwhile, pairwise
+from math import ceil
 
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from tui.modes.debugger.panes import lifelines, matches, selection
@@ -24,7 +25,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """
     branch = view.branch
     at_us = selection.selected_time_us(view, ui)
-    times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "
+    length_s = ceil(branch.length_us / 100_000) / 10  # rounded up, so that no step is later than the end
+    times = f" {at_us / 1e6:.3f} of {length_s:.1f} s "
     bar_width = max(1, width - len(times) - 1)
     line = list(_draw_bar(branch, bar_width, ui.filter))
     line[_column_at(at_us, branch, bar_width)] = ("●", "marked")
