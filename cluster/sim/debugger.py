@@ -15,6 +15,7 @@ from cluster.causes.claims import FaultStarted
 from cluster.causes.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, WriteFile
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.gossip.claims import KeyChanged
+from cluster.causes.raft.descriptions import describe_match_changes
 from cluster.causes.reasons import Reason, render_reasons, shorten_chain
 from cluster.causes.step_claims import claims_at_step, writes_submitted_at
 from cluster.commands import model
@@ -102,6 +103,8 @@ class Debugger(BranchingDebugger[Branch]):
         # The trace's summary of a step leaves out changes to gossip keys, such as the purge of a tombstone.
         events += [claim for claim in explanation if isinstance(claim, KeyChanged) and claim.step == blame.step]
         reasons = render_reasons(shorten_chain(events))
+        for turn in self.run.trace.turns_at(blame.step):
+            reasons = (*reasons, *(Reason(blame.step, text) for text in describe_match_changes(turn)))
         faults = render_reasons([claim for claim in explanation if isinstance(claim, FaultStarted)])
         causes = "cause" if several else "causes"
         return self._build_result(

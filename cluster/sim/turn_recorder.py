@@ -12,16 +12,16 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from cluster.core.effects import Effect, EmitEvent, ReplicaInput, SendReply
+from cluster.core.effects import Effect, EmitEvent, FromPeer, ReplicaInput, SendReply
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.raft.messages import RaftMessage
+from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage
 from cluster.core.raft.ready import Persist, RaftEvent
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.gossip_trace import DetectorUpdate, GossipTracer, GossipTraceReport
 from cluster.telemetry.input_kinds import START, input_kind, message_kind
-from cluster.telemetry.turns import ExternalEvent, LostMessage, SentMessage, TraceRecord, TraceReport, Turn
+from cluster.telemetry.turns import ExternalEvent, LostMessage, MatchChange, SentMessage, TraceRecord, TraceReport, Turn
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -70,6 +70,7 @@ class TurnRecorder:
         self._ahead_us: Micros = 0  # the node's clock minus simulation time
         self._effects: Sequence[Effect] = ()
         self._gossip_reports: Sequence[GossipTraceReport] = ()
+        self._matches_before: dict[NodeId, int] = {}  # empty unless the input is a response to an append
         self._sent: list[SentMessage] = []
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
@@ -139,6 +140,7 @@ class TurnRecorder:
                     reports=reports,
                     clock_offset_us=self._ahead_us,
                     replies=tuple([effect for effect in effects if type(effect) is SendReply]),
+                    match_changes=self._list_match_changes(host),
                 )
             )
         if self._records_after_turn:
@@ -146,6 +148,16 @@ class TurnRecorder:
             self._records_after_turn = []
             for record in after:
                 self._on_record(record)
+
+    def _list_match_changes(self, host: Host) -> tuple[MatchChange, ...]:
+        if not self._matches_before:
+            return ()
+        changes = []
+        for follower, after in _read_match_indexes(host).items():
+            before = self._matches_before.get(follower, after)
+            if before != after:
+                changes.append(MatchChange(follower, before, after))
+        return tuple(changes)
 
     # ---- hosts --------------------------------------------------------------------------------------------------
 
@@ -160,6 +172,9 @@ class TurnRecorder:
         self._trigger = self._dequeued_input or self._callback_id
         self._dequeued_input = 0
         self._input_kind = self._in_flight.pop(self._trigger, "") or input_kind(input)
+        self._matches_before = {}
+        if isinstance(input, FromPeer) and isinstance(input.message, AppendEntriesResponse):
+            self._matches_before = _read_match_indexes(host)
         if host_state.process_epoch != host.epoch:
             host_state.process_epoch = host.epoch
             self._input_kind = START
@@ -238,3 +253,9 @@ class TurnRecorder:
         """
         del self._in_flight[message_id]
         self._records_after_turn.append(LostMessage(message_id, self._step, self._now, location, cause, fault_id))
+
+
+def _read_match_indexes(host: Host) -> dict[NodeId, int]:
+    if host.replica is None or host.replica.raft is None:
+        return {}
+    return {follower: progress.match_index for follower, progress in host.replica.raft.state.progress.items()}

@@ -111,6 +111,14 @@ class FieldChange(msgspec.Struct, frozen=True, gc=False):
     after: Value
 
 
+class MatchChange(msgspec.Struct, frozen=True, gc=False):
+    """A change of a leader's match index for one follower."""
+
+    follower: NodeId
+    before: int
+    after: int
+
+
 class Turn(msgspec.Struct, frozen=True, gc=False):
     """The handling of one input by one node.
 
@@ -122,6 +130,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
         reports: The protocol events that the node emitted, and the changes to its gossip and failure detector state.
         clock_offset_us: The time on the node's own clock, minus `at_us`.
         replies: The replies that the node sent to clients. None unless the run is simulated.
+        match_changes: What a follower's response changed at its leader. Empty unless the run is simulated.
     """
 
     step: int
@@ -136,6 +145,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     reports: tuple[TraceReport, ...] = ()
     clock_offset_us: Micros = 0
     replies: tuple[SendReply, ...] | None = None
+    match_changes: tuple[MatchChange, ...] = ()
 
     def change(self, field: str) -> FieldChange | None:
         """Return the change to `field`, or None if it did not change."""

@@ -35,3 +35,14 @@ def describe_entry(entry: Entry) -> str:
 def describe_membership_change(turn: Turn) -> str:
     """Describe how a node's membership changed while it handled one input (`turn`). Return "" for no change."""
     return describe_role_membership_change(build_raft_effects(turn).role)
+
+
+def describe_match_changes(turn: Turn) -> list[str]:
+    """Return lines such as `n1's match index for n4: 15 → 16`."""
+    lines = []
+    for change in turn.match_changes:
+        text = f"{turn.node}'s match index for {change.follower}: {change.before} → {change.after}"
+        if change.follower != turn.sender:
+            text += f", although the response is from {turn.sender}"
+        lines.append(text)
+    return lines

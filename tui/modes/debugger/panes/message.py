@@ -19,6 +19,7 @@ from cluster.causes.descriptions import (
 )
 from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, count_messages
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.raft.descriptions import describe_match_changes
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.raft.messages import RequestVoteResponse
 from cluster.core.types import MS
@@ -115,7 +116,9 @@ def _render_delivery_rows(trace: RunTrace, message_record: TracedMessage, width:
 def _render_receiver_changes(turn: Turn, width: int, *, has_other_state: bool) -> Iterator[Row]:
     """Yield the receiver's state changes and the messages that it sent in response."""
     changes = [changed for changed in turn.changed if not changed.field.endswith("_us")]
-    if not changes and not has_other_state and not PROTOCOLS.describe_events(turn):
+    for text in describe_match_changes(turn):
+        yield from wrap_to_rows(text, width, "title")
+    if not (changes or turn.match_changes or has_other_state or PROTOCOLS.describe_events(turn)):
         yield (("", ""), (f"{turn.node}: no state change", "dim"))
     for changed in changes:
         yield _render_field_change(turn, changed)
