@@ -8,13 +8,14 @@ from msgspec.structs import replace
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import build_rows
 from cluster.causes.own.run import ObservedRun
-from cluster.causes.own.states import state_at
+from cluster.causes.own.states import build_state_effects, state_at
 from cluster.causes.violations import list_violations
 from cluster.core.errors import UsageError
 from cluster.core.types import MS
 from cluster.telemetry import events as e
 from cluster.telemetry.node_events import TermRun
-from cluster.telemetry.reported_state import ReportedLog, StateFact, StateViolated
+from cluster.telemetry.observed import StateChanged
+from cluster.telemetry.reported_state import ReportedLog, ReportedState, StateFact, StateViolated
 from cluster.telemetry.traffic import MESSAGE_DROPPED
 from tests.cluster.causes.own.sample_lab import SampleLab
 from tests.cluster.causes.own.test_violation import of_type, verify
@@ -227,3 +228,10 @@ def test_show_omits_the_clients_and_lists_the_known_fields():
     assert [line.split()[0] for line in ask(lab, "show all term").text] == ["n0", "n1", "n2"]
     with pytest.raises(UsageError, match="queuelength"):
         ask(lab, "show n1 nothing")
+
+
+def test_one_letter_roles_are_spelled_out():
+    before = ReportedState(fields={"role": '"l"', "mode": '"l"'})
+    after = ReportedState(fields={"role": '"secondary"', "mode": '"c"'})
+    effects = build_state_effects(StateChanged(before, after))
+    assert effects.fields == (("role", "leader", "secondary"), ("mode", "l", "c"))

@@ -19,6 +19,7 @@ from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import ExternalEvent
 from tests.cluster.causes.runs import PARTITIONED
+from tests.cluster.sim.test_debugger import FAILING
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.debug_runs import finished_debug_run, new_debug_run
 from tests.tui.row_text import lines
@@ -362,3 +363,21 @@ def test_summary_claims_nothing_while_the_trace_loads() -> None:
     for view, notice in ((DebugView(), ""), (finished_debug_run().view, LOADING_NOTICE)):
         ui = ui_state(DebuggerState(notice=notice), screen="timeline")
         assert lines(MODES.load_renderer("debugger_summary")(view, ui, 80, 1))[0].strip() == "loading …"
+
+
+def test_clock_does_not_pass_the_length_of_the_run() -> None:
+    branch = replace(DebugView().branch, length_us=35_149_900, time_of_step=lambda step: 35_149_900)
+    rows = MODES.load_renderer("debugger_time_bar")(DebugView(branches=(branch,)), ui_state(), 80, 1)
+    assert "35.150 of 35.2 s" in lines(rows)[0]
+
+
+def test_blamed_step_shows_the_match_index_of_the_wrong_follower() -> None:
+    debugger = Debugger(FAILING, lambda name, data: None)
+    answer = debugger.execute("blame")
+    branch = build_branch(debugger.run)
+    ui = ui_state().with_mode_state(selection.select_step(branch, DebuggerState(), answer.step))
+    pane = "\n".join(lines(MODES.load_renderer("message")(DebugView(branches=(branch,)), ui, 78, 8)))
+    change = "n1's match index for n2: 15 → 16, although the response is from n3"
+    assert f"  {change}" in answer.text
+    assert change in pane
+    assert "no state change" not in pane
