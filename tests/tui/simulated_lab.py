@@ -37,6 +37,6 @@ class SimulatedLab:
         if command:
             execute_command(self.world, parse(command))
         while self.world.now < began_us + seconds * SECOND:
-            self._run.advance(20)
+            self._run.advance(1)
             assert not self._run.is_finished, self._run.violation
         return [verdict for verdict in self.view.verdicts if verdict.is_suspected and verdict.at_us >= began_us]
