@@ -342,7 +342,7 @@ def command(
     print(
         json.dumps(report.document(), ensure_ascii=False)
         if as_json
-        else with_launcher_name(format_sweep_report(report, has_injected_bug=bool(bugs)))
+        else with_launcher_name(format_sweep_report(report, injected_bugs=template.injected_bugs))
     )
     return int(report.verdict.code)
 

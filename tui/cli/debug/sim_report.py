@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
@@ -10,6 +10,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.sim.environment import sample_environment
 from cluster.sim.run_policy import build_policy
 from cluster.sim.setup import Setup, display_fault_kind
+from cluster.sweep.exposing_runs import format_exposing_command
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.sweep.report import SweepReport
 from cluster.sweep.totals import Failure
@@ -45,7 +46,7 @@ _COUNTER_LABELS = {
 }
 
 
-def format_sweep_report(report: SweepReport, *, has_injected_bug: bool = False) -> str:
+def format_sweep_report(report: SweepReport, *, injected_bugs: Sequence[str] = ()) -> str:
     totals = report.totals
     exercised = msgspec.structs.asdict(totals.counters)
     done = ", ".join(format_count(count, *_COUNTER_LABELS[name]) for name, count in exercised.items() if count)
@@ -72,11 +73,16 @@ def format_sweep_report(report: SweepReport, *, has_injected_bug: bool = False) 
             "note: the failing step and details of a minimized repro can differ from those of the original run"
         )
     if repro := next(filter(None, repros), ""):
-        blame = " --do blame" if has_injected_bug else ""
+        blame = " --do blame" if injected_bugs else ""
         lines.append(f"to find the cause: faultline debug {quote_path(repro)} --do 'why violation'{blame}")
+    reason = _describe_verdict(report)
+    if injected_bugs and verdict == "PASS":
+        lines += [f"to expose the bug: {format_exposing_command(bug)}" for bug in injected_bugs]
+        subject = "bug was" if len(injected_bugs) == 1 else "bugs were"
+        reason = "; ".join(filter(None, (f"the injected {subject} not exposed", reason)))
     lines += [f"trace hash: {totals.trace_hash}", *format_rows(warning_rows(report))]
     label = "" if report.verdict.abort_code else verdict
-    lines += format_rows([verdict_row(report.verdict.code, _describe_verdict(report), len(report.warnings), label)])
+    lines += format_rows([verdict_row(report.verdict.code, reason, len(report.warnings), label)])
     return "\n".join(lines)
 
 

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+import subprocess
+from functools import partial
+
+import pytest
 from msgspec.structs import replace
 
+from cluster.commands.settings import bug_settings
 from cluster.sim.counters import RunCounters
+from cluster.sweep.exposing_runs import format_exposing_command
+from cluster.sweep.seeds import sweep
 from cluster.sweep.totals import Failure
 from tui.cli import run
 from tui.cli.debug.sim_report import format_sweep_report
+from tui.cli.launcher_name import with_launcher_name
 
 
 def test_report_labels_counters_and_minimized_repros(tmp_path, capsys, monkeypatch):
@@ -35,3 +43,23 @@ def test_report_labels_counters_and_minimized_repros(tmp_path, capsys, monkeypat
 
     run([*arguments, "--break", "ack_before_fsync"])
     assert "--do 'why violation' --do blame" in capsys.readouterr().out
+
+
+def test_pass_says_that_the_injected_bug_was_not_exposed(capsys):
+    bug = "commit_old_terms_by_counting"
+    assert run(["sim", "--break", bug, "--seeds", "0..0", "--steps", "2000"]) == 0
+    *_, advice, _, verdict = capsys.readouterr().out.splitlines()
+    assert advice == with_launcher_name(f"to expose the bug: {format_exposing_command(bug)}")
+    assert "PASS: the injected bug was not exposed" in verdict
+
+
+@pytest.mark.parametrize("bug", bug_settings())
+def test_suggested_command_exposes_the_bug(bug, tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr("tui.cli.debug.sim.sweep", partial(sweep, shrink_runs=0))
+    producer, _, command = format_exposing_command(bug).rpartition(" | ")
+    script = tmp_path / "script.txt"
+    script.write_bytes(subprocess.run(["sh", "-c", producer], capture_output=True, check=True).stdout)
+    with script.open() as stdin:
+        monkeypatch.setattr("sys.stdin", stdin)
+        assert run([*command.split()[1:], "--out", str(tmp_path)]) == 1
+    assert "not exposed" not in capsys.readouterr().out
