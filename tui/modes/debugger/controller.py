@@ -296,6 +296,8 @@ class DebuggerController(Controller):
         elif self._store.ui.zoom:
             self._store.dispatch(r.FlagToggled("zoom"))
             self._focus_pane(DIAGRAM_PANE)
+        elif self._state.shown_picture is not None and self._store.ui.pane == DIAGRAM_PANE:
+            self._show_picture(None)
         elif self._before_explanation is not None:
             self.end_explanation()
         elif self._why_key is not None and self._why_key.go_back():
@@ -308,8 +310,6 @@ class DebuggerController(Controller):
             self._focus_pane(DIAGRAM_PANE)
         elif compared_branches(self._view, self._store.ui) is not None:
             self._toggle_comparison()
-        elif self._state.shown_picture is not None:
-            self._show_picture(None)
         elif (fold := self._navigator.find_enclosing_fold()) is not None:
             self._navigator.collapse_fold(fold)
         elif self._store.ui.filter:
