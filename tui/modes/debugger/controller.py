@@ -101,7 +101,7 @@ class DebuggerController(Controller):
             "debug-command": self._line.open,
             "timeline": self._open_tab,
             "why-suspected": lambda: self._get_why_key().press(),
-            "close-picture": partial(self._show_picture, None),
+            "close-picture": self._close_picture,
             **PictureSelector(store).handlers,
         }
         for name, picture in PICTURE_BY_ACTION.items():
@@ -338,6 +338,11 @@ class DebuggerController(Controller):
         # A small terminal shows one pane, so an answer may be covering the picture.
         is_in_front = self._state.shown_picture is picture and self._store.ui.pane == DIAGRAM_PANE
         self._show_picture(None if is_in_front or self._state.shows_logs else picture)
+
+    def _close_picture(self) -> None:
+        if self._state.shown_picture is None:
+            self._navigator.show_notice("this is the timeline: press 1, 2, 3 or 7 for a picture of this step")
+        self._show_picture(None)
 
     def _show_picture(self, picture: Picture | None) -> None:
         state = replace(self._state, picture=picture)

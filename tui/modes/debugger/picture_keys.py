@@ -36,7 +36,7 @@ ACTIONS = (
     TOGGLE_LOGS,
     _build_action("toggle-gossip", "3", "Gossip", "Show or hide the rumor and the membership at the selected step."),
     _build_action("toggle-phi", "7", "Phi", "Show or hide a failure detector at the selected step."),
-    _build_action("close-picture", "4", "Timeline", "Return from a picture to the timeline.", "step-picture"),
+    _build_action("close-picture", "4", "Timeline", "Return from a picture to the timeline."),
     _build_action(
         "step-older-rumour", "[", "Older rumor", "In the gossip picture, show the previous rumor.", "step-gossip"
     ),
@@ -68,4 +68,4 @@ def scopes(state: DebuggerState) -> set[str]:
         return set()
     if state.shown_picture is None:
         return {"step-pictures"}
-    return {"step-pictures", "step-picture", f"step-{state.shown_picture.name.lower()}"}
+    return {"step-pictures", f"step-{state.shown_picture.name.lower()}"}

@@ -33,7 +33,9 @@ class PictureSelector:
             "step-next-peer": partial(self._move_pair, peer_offset=1),
             "step-previous-observer": partial(self._move_pair, observer_offset=-1),
             "step-next-observer": partial(self._move_pair, observer_offset=1),
-            "step-auto-pair": partial(self._select, observer_node="", selected_node=""),
+            "step-auto-pair": partial(
+                self._select, "the pair is already selected automatically", observer_node="", selected_node=""
+            ),
         }
 
     @property
@@ -46,19 +48,21 @@ class PictureSelector:
 
     def _move_rumour(self, offset: int) -> None:
         moved = RumourSelected(offset, len(list_rumours(self._cluster))).apply(self._picture_ui)
-        self._select(rumour_index=moved.mode_state(LabState).rumour_index)
+        self._select("no further rumor at this step", rumour_index=moved.mode_state(LabState).rumour_index)
 
     def _move_pair(self, *, observer_offset: int = 0, peer_offset: int = 0) -> None:
         pair = selected_pair(self._cluster, self._picture_ui)
         if pair is not None:
             observer = self._find_neighbour(pair.observer, observer_offset, skipped=pair.peer)
             peer = self._find_neighbour(pair.peer, peer_offset, skipped=pair.observer)
-            self._select(observer_node=observer, selected_node=peer)
+            self._select("no other node to select", observer_node=observer, selected_node=peer)
 
     def _find_neighbour(self, node: NodeId, offset: int, skipped: NodeId) -> NodeId:
         nodes = sorted_by_number(self._cluster.nodes.keys() - {skipped})
         return nodes[(nodes.index(node) + offset) % len(nodes)]
 
-    def _select(self, **fields: object) -> None:
+    def _select(self, notice_if_unchanged: str, **fields: object) -> None:
         state = self._store.ui.mode_state(DebuggerState)
-        self._store.dispatch(StateChanged(replace(state, picture_selection=replace(state.picture_selection, **fields))))
+        selection = replace(state.picture_selection, **fields)
+        notice = notice_if_unchanged if selection == state.picture_selection else ""
+        self._store.dispatch(StateChanged(replace(state, picture_selection=selection, notice=notice)))
