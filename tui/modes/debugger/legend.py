@@ -38,9 +38,9 @@ LEGENDS: dict[str, Legend] = {
 }
 _PICTURE_SYMBOLS = {
     Picture.CLUSTER: [symbol for symbol in lab.PICTURE_SYMBOLS if symbol not in lab.STORY_SYMBOLS],
-    Picture.LOGS: lab.LEGENDS["raft"]["Logs"],
-    Picture.GOSSIP: lab.LEGENDS["gossip"]["Rumor spread"],
-    Picture.PHI: lab.LEGENDS["detector"]["Failure detection"],
+    Picture.LOGS: lab.LOG_SYMBOLS,
+    Picture.GOSSIP: lab.RUMOUR_SYMBOLS,
+    Picture.PHI: lab.DETECTION_SYMBOLS,
 }
 
 

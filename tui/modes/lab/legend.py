@@ -73,6 +73,32 @@ REPLAY_SYMBOLS = [
     Symbol("▒", "warn", "no leader"),
     Symbol("┼ ✖", "title", "chapter, violation"),
 ]
+LOG_SYMBOLS = [
+    Symbol("t2", "term.2", "term 2: the entries at the indexes above; each term has a color"),
+    Symbol("x=1", "term.2", "one entry; a long key is shortened, as in put k3"),
+    Symbol("✓", "good", "committed, as far as any node knows"),
+    Symbol("✗", "bad", "overwritten, now or later: a different entry is committed"),
+    Symbol("?", "warn", "differs from another log, and neither is committed"),
+    Symbol("↑", "good", "highest commit index, or the first index at which logs differ"),
+    Symbol("└", "dim", "the entries that the node above had before they were overwritten"),
+]
+RUMOUR_SYMBOLS = [
+    Symbol("◉ ○", "good", "has the rumor, lacks it", "@ ."),
+    Symbol("━┳┣▶", "good", "who told whom, and how long after the start", "-++>"),
+    Symbol("╌╌▶", "dim", "path unknown: a node's report is missing", "..>"),
+    Symbol("(n2)", "dim", "passed the rumor on, and then lost it"),
+    Symbol("&", "text", "both nodes got the rumor from the same sender"),
+    Symbol("╌╌✗", "bad", "gossip that the partition stops", "..X"),
+    Symbol("┏┛┃┓┗ ┄", "good", "nodes that have the rumor; the number expected without faults", "++|++ ."),
+    Symbol("╱╱", "axis", "omitted time", "//"),
+]
+DETECTION_SYMBOLS = [
+    Symbol("•", "good", "heartbeat arrival", "*"),
+    Symbol("■■", "bad", "the peer is suspected", "##"),
+    Symbol("✓ ✗", "text", "the suspicion is right, wrong", "+ X"),
+    Symbol("▁▂▃▄▅▆▇█", "good", "how often a gap between heartbeats had this length", ".:-=+*#@"),
+    Symbol("━▶┄┃╎", "detector.akka", "the silence so far, and the detector's limit", "->.|:"),
+]
 LEGENDS: dict[str, Legend] = {
     "live": {
         _NODES_HEADING: _NODE_SYMBOLS,
@@ -86,15 +112,7 @@ LEGENDS: dict[str, Legend] = {
         ],
     },
     "raft": {
-        "Logs": [
-            Symbol("t2", "term.2", "term 2: the entries at the indexes above; each term has a color"),
-            Symbol("x=1", "term.2", "one entry; a long key is shortened, as in put k3"),
-            Symbol("✓", "good", "committed, as far as any node knows"),
-            Symbol("✗", "bad", "overwritten, now or later: a different entry is committed"),
-            Symbol("?", "warn", "differs from another log, and neither is committed"),
-            Symbol("↑", "good", "highest commit index, or the first index at which logs differ"),
-            Symbol("└", "dim", "the entries that the node above had before they were overwritten"),
-        ],
+        "Logs": LOG_SYMBOLS,
         "Leaders": [
             Symbol("━ ╍", "leader", "leader active, leader paused", "= -"),
             Symbol("▒▒", "bad", "no leader"),
@@ -104,16 +122,7 @@ LEGENDS: dict[str, Legend] = {
         "Cluster": _CLUSTER_SYMBOLS,
     },
     "gossip": {
-        "Rumor spread": [
-            Symbol("◉ ○", "good", "has the rumor, lacks it", "@ ."),
-            Symbol("━┳┣▶", "good", "who told whom, and how long after the start", "-++>"),
-            Symbol("╌╌▶", "dim", "path unknown: a node's report is missing", "..>"),
-            Symbol("(n2)", "dim", "passed the rumor on, and then lost it"),
-            Symbol("&", "text", "both nodes got the rumor from the same sender"),
-            Symbol("╌╌✗", "bad", "gossip that the partition stops", "..X"),
-            Symbol("┏┛┃┓┗ ┄", "good", "nodes that have the rumor; the number expected without faults", "++|++ ."),
-            Symbol("╱╱", "axis", "omitted time", "//"),
-        ],
+        "Rumor spread": RUMOUR_SYMBOLS,
         "Lag": [
             Symbol("·", "text", "up to date"),
             Symbol("2-99", "text", "lag, in heartbeats"),
@@ -123,13 +132,7 @@ LEGENDS: dict[str, Legend] = {
         "Cluster": _CLUSTER_SYMBOLS,
     },
     "detector": {
-        "Failure detection": [
-            Symbol("•", "good", "heartbeat arrival", "*"),
-            Symbol("■■", "bad", "the peer is suspected", "##"),
-            Symbol("✓ ✗", "text", "the suspicion is right, wrong", "+ X"),
-            Symbol("▁▂▃▄▅▆▇█", "good", "how often a gap between heartbeats had this length", ".:-=+*#@"),
-            Symbol("━▶┄┃╎", "detector.akka", "the silence so far, and the detector's limit", "->.|:"),
-        ],
+        "Failure detection": DETECTION_SYMBOLS,
         "Phi chart": [
             Symbol("┏━┓", "detector.akka", "φ of the active detector", "#"),
             Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, when heartbeats stop", ".-'"),
