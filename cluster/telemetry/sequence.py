@@ -37,6 +37,7 @@ class Step(msgspec.Struct, frozen=True):
         conditions, sides: Each actor's condition after the step, and the sides of the partition then, if any.
         longer_texts: In a scrolling picture, the first of these that has room replaces `text`.
         is_response: Whether the arrow is dotted, to tell it from a request.
+        is_essential: Whether the story needs the step, so that others are omitted first.
     """
 
     at_s: float
@@ -51,6 +52,7 @@ class Step(msgspec.Struct, frozen=True):
     sides: tuple[frozenset[str], ...] = ()
     longer_texts: tuple[str, ...] = ()
     is_response: bool = False
+    is_essential: bool = False
 
 
 class Sequence(msgspec.Struct, frozen=True):

@@ -35,7 +35,7 @@ from scenarios.spec.model import (
     VerdictRule,
 )
 from scenarios.spec.parts import SLUG_LENGTH_MAX, duplicate_errors, duration_errors, unknown_setting_error
-from scenarios.spec.picture import picture_errors
+from scenarios.spec.picture import minor_fault_errors, picture_errors
 from scenarios.spec.processes import expand_process_counts, proc_errors, process_count_errors, with_valid_counts
 from scenarios.spec.view_validation import view_errors
 
@@ -76,6 +76,7 @@ def spec_errors(spec: IncidentSpec) -> Iterator[str]:
     yield from view_errors(spec.view, spec.window, (*processes, *servers))
     if spec.view.picture is not None:
         yield from picture_errors(spec.view.picture, (*processes, *servers), [each.name for each in spec.settings])
+        yield from minor_fault_errors(spec.view.picture, spec.faults)
     if spec.has_drill:
         yield from drill_errors(spec.drill, (*processes, *servers), spec.assignments)
         yield from cause_errors(spec, (*processes, *servers))

@@ -28,12 +28,14 @@ seconds. `time_ms` is the record's time, divided by the run's time scale; only d
 from __future__ import annotations
 
 import re
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterable, Iterator
 from typing import Final, Literal
 
 import msgspec
 
 from cluster.commands.words import did_you_mean
+from scenarios.records.outcome import fault_name
+from scenarios.spec.faults import Fault
 from scenarios.spec.sources import source_errors
 
 PLACEHOLDER: Final = re.compile(r"\{((?:setting\.)?\w+)(?::([,$s]))?\}")
@@ -65,6 +67,8 @@ class StepRule(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=
         assigns, adds (keys `set`, `add`): The new values of some variables, and the amounts to add to others.
         lease_ms: The sender grants the receiver a lease for this long, or renews it. "0" releases it.
         expiry, expiry_cards: The note at the sender and the new cards, if that lease expires.
+        is_essential (key `essential`): Whether the step, and the expiry of its lease, stay when rows are short.
+        locked: Whether each of some actors now holds a lock that has no expiry. It is drawn like a lease.
     """
 
     source: str
@@ -83,9 +87,12 @@ class StepRule(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=
     lease_ms: str = ""
     expiry: str = "lease expires"
     expiry_cards: dict[str, str] = {}
+    is_essential: bool = msgspec.field(default=False, name="essential")
+    locked: dict[str, bool] = {}
 
     def list_templates(self) -> Iterator[str]:
         yield from (self.sender, self.receiver, self.text, self.lease_ms, self.expiry, *self.cards, *self.expiry_cards)
+        yield from self.locked
         for table in (self.where, self.cards, self.assigns, self.adds, self.expiry_cards):
             yield from table.values()
 
@@ -99,6 +106,8 @@ class PictureSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_on
         label: The subject in words, such as "order {subject}".
         actors: The plain name of each actor, from left to right. A key with `*` or `[…]` is a pattern, whose processes
             appear only once they take part. An actor need not be a process.
+        groups: The processes that are drawn as one actor, for a role that a different one can have in each run.
+        minor_faults: The planned faults that get no step, as "TYPE" or "TYPE TARGET". The lifelines still show them.
     """
 
     form: Literal["sequence", "chart", "diagram"] = "sequence"
@@ -106,6 +115,15 @@ class PictureSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_on
     label: str = "{subject}"
     actors: dict[str, str] = {}
     step: tuple[StepRule, ...] = ()
+    groups: dict[str, tuple[str, ...]] = {}
+    minor_faults: tuple[str, ...] = ()
+
+    def find_actor(self, process: str) -> str:
+        """Return the group of a process, or else the process itself."""
+        for group, members in self.groups.items():
+            if process in members:
+                return group
+        return process
 
     @property
     def variables(self) -> dict[str, str]:
@@ -121,12 +139,13 @@ def picture_errors(picture: PictureSpec, processes: tuple[str, ...], settings: C
         return
     if picture.form == "sequence" and not any(rule.text for rule in picture.step):
         yield "view.picture.step: a sequence needs at least one step with a `text`"
+    yield from _group_errors(picture, processes)
     known = [*processes, *picture.actors]
     for i, rule in enumerate(picture.step):
         key = f"view.picture.step[{i}]"
         if rule.source not in HIT_SOURCES and not rule.source.startswith((VERDICT_PREFIX, PICTURE_PREFIX)):
             yield from source_errors(f"{key}.source", rule.source, processes)
-        for actor in (rule.sender, rule.receiver, *rule.cards, *rule.expiry_cards):
+        for actor in (rule.sender, rule.receiver, *rule.cards, *rule.expiry_cards, *rule.locked):
             if actor and "{" not in actor and actor not in known:
                 yield f"{key}: {actor!r} is neither a process nor a key of `actors`{did_you_mean(actor, known)}"
         if (rule.lease_ms or rule.is_blocked) and not rule.sender:
@@ -138,6 +157,32 @@ def picture_errors(picture: PictureSpec, processes: tuple[str, ...], settings: C
             if "{" not in amount and not _AMOUNT.fullmatch(amount):
                 yield f"{key}.add.{name}: expected a number or a placeholder, not {amount!r}"
         yield from _template_errors(key, rule, settings)
+
+
+def list_fault_names(fault_type: str, target: str) -> tuple[str, str]:
+    """Return the names that `minor_faults` can use for a fault of this stored type."""
+    name = fault_name(fault_type)
+    return name, f"{name} {target}"
+
+
+def minor_fault_errors(picture: PictureSpec, faults: Iterable[Fault]) -> Iterator[str]:
+    """Yield an error for each entry of `minor_faults` that names none of the planned `faults`."""
+    known = [name for fault in faults for name in list_fault_names(fault.do, fault.target)]
+    for name in picture.minor_faults:
+        if name not in known:
+            yield f"view.picture.minor_faults: {name!r} matches no [[fault]]{did_you_mean(name, known)}"
+
+
+def _group_errors(picture: PictureSpec, processes: tuple[str, ...]) -> Iterator[str]:
+    for group, members in picture.groups.items():
+        key = f"view.picture.groups.{group}"
+        if group not in picture.actors:
+            yield f"{key}: expected a key of `actors`{did_you_mean(group, list(picture.actors))}"
+        for member in members:
+            if member not in processes:
+                yield f"{key}: {member!r} is not a process{did_you_mean(member, processes)}"
+            elif picture.find_actor(member) != group:
+                yield f"{key}: {member!r} is already in the group {picture.find_actor(member)!r}"
 
 
 def _template_errors(key: str, rule: StepRule, settings: Container[str]) -> Iterator[str]:

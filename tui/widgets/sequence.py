@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from itertools import pairwise
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 from rich.cells import cell_len
@@ -31,12 +31,13 @@ SYMBOLS: Final = [
     Symbol("▒", "leader", "a lock or lease runs"),
     Symbol("┃", "cut", "partition"),
 ]
-_GUTTER_WIDTH = 7  # for the times
+GUTTER_WIDTH = 7  # for the times
 _PITCH_MIN = 9  # narrower cards cannot hold a word
 _PITCH_MAX = 28  # longer arrows separate a label from its ends
 _SCROLLING_GUTTER_WIDTH = 9  # for the selection's mark, and times with milliseconds
 _SCROLLING_PITCH_MAX = 60  # holds a request and its result
 _CARD_WIDTH_MAX = 24
+_BELIEF_WORD_WIDTH = 10  # holds a word such as "duplicates"
 _CARDS_SPARE_HEIGHT = 8  # with fewer rows for the steps, the cards shrink to their names
 _STYLES: Final = {"": "text", "harm": "bad", "down": "dead", "network": "cut", "failed": "warn", "log": "dim"}
 _MARKS: Final = {"harm": "✖ ", "good": "✓ ", "leader": "★ "}
@@ -51,17 +52,30 @@ _LIFELINES: Final = {
 
 def render_sequence(sequence: Sequence, width: int, height: int, *, minor_texts: Collection[str] = ()) -> list[Row]:
     """Draw the cards and the steps. If rows are short, the steps with `minor_texts` are the first to be omitted."""
-    actors = _select_actors(sequence, (width - _GUTTER_WIDTH) // _PITCH_MIN)
-    pitch = min(_PITCH_MAX, (width - _GUTTER_WIDTH) // max(1, len(actors)))
-    left = _GUTTER_WIDTH + (width - _GUTTER_WIDTH - pitch * len(actors)) // 2
+    actors = _select_actors(sequence, (width - GUTTER_WIDTH) // _PITCH_MIN)
+    pitch = min(_PITCH_MAX, (width - GUTTER_WIDTH) // max(1, len(actors)))
+    left = GUTTER_WIDTH + (width - GUTTER_WIDTH - pitch * len(actors)) // 2
     centers = {actor.id: left + pitch * index + pitch // 2 for index, actor in enumerate(actors)}
     canvas = Canvas(width, height)
     if height - _measure_cards(actors, pitch) >= min(_CARDS_SPARE_HEIGHT, len(sequence.steps)):
         top = _draw_cards(canvas, actors, centers, pitch, has_lifelines=True)
     else:
         top = _draw_names(canvas, actors, centers, pitch)
-    _Steps(canvas, sequence, centers, left - _GUTTER_WIDTH).draw(top, minor_texts)
+    StepPainter(canvas, sequence, centers, left - GUTTER_WIDTH).draw(top, minor_texts)
     return canvas.to_rows()
+
+
+def measure_width(sequence: Sequence) -> int:
+    """Return the width below which a card would split a word of its name, or of a typical belief."""
+    word_widths = [cell_len(word) for actor in sequence.actors for word in actor.name.split()]
+    pitch = max([_BELIEF_WORD_WIDTH, *word_widths]) + 2
+    return GUTTER_WIDTH + pitch * len(sequence.actors)
+
+
+def measure_height(sequence: Sequence, width: int) -> int:
+    """Return a height that holds the cards and every step, even if each label needs a row of its own."""
+    pitch = max(_PITCH_MIN, (width - GUTTER_WIDTH) // max(1, len(sequence.actors)))
+    return _measure_cards(sequence.actors, pitch) + 2 * len(sequence.steps)
 
 
 def render_scrolling(sequence: Sequence, selected: int, width: int, height: int) -> list[tuple[int | None, Row]]:
@@ -79,7 +93,7 @@ def render_scrolling(sequence: Sequence, selected: int, width: int, height: int)
     top = _draw_names(canvas, actors, centers, pitch)
     if len(actors) < len(sequence.actors):
         canvas.put(0, 0, f"{len(sequence.actors) - len(actors)} more", "dim")
-    indexes = _Steps(canvas, sequence, centers, _SCROLLING_GUTTER_WIDTH - _GUTTER_WIDTH).draw_nearest(top, nearest)
+    indexes = StepPainter(canvas, sequence, centers, _SCROLLING_GUTTER_WIDTH - GUTTER_WIDTH).draw_nearest(top, nearest)
     return [(indexes.get(y), row) for y, row in enumerate(canvas.to_rows())]
 
 
@@ -188,36 +202,86 @@ def _draw_names(canvas: Canvas, actors: tuple[Actor, ...], centers: Mapping[str,
 # ---- steps ----------------------------------------------------------------------------------------------------------
 
 
-class _Steps:
+class Rank(NamedTuple):
+    """How much a story needs a step, with the weightiest field first. The *climax* is the harm or its prevention."""
+
+    is_climax: bool
+    is_earlier_fault: bool
+    is_essential: bool
+    is_distinctive: bool
+    is_earlier_record: bool
+    closeness: int
+
+
+def rank_steps(steps: tuple[Step, ...], minor_texts: Collection[str] = ()) -> list[Rank]:
+    """Rank each step. One that repeats an earlier step ranks lowest."""
+    climax = next((index for index, step in enumerate(steps) if step.tone in ("harm", "good")), len(steps))
+    ranks = []
+    seen = set()
+    for index, step in enumerate(steps):
+        key: tuple[str, ...] = (step.tone, step.text)
+        if step.is_essential:  # the votes of two banks are two steps of the story
+            key += (step.sender, step.receiver)
+        is_first = key not in seen
+        seen.add(key)
+        is_new_record = is_first and bool(step.record)  # a fault's end has no record, and a lifeline shows it too
+        rank = Rank(
+            is_climax=index == climax,
+            is_earlier_fault=is_first and index < climax and step.tone in ("paused", "down", "network"),
+            is_essential=is_first and step.is_essential,
+            is_distinctive=is_new_record and step.text not in minor_texts,
+            is_earlier_record=is_new_record and index < climax,
+            closeness=-abs(index - climax),
+        )
+        ranks.append(rank)
+    return ranks
+
+
+def measure_arrow(step: Step) -> int:
+    """Return the distance between two lifelines at which a step's label fits inside its arrow."""
+    return cell_len(_label(step)) + 3
+
+
+class StepPainter:
+    """Draws steps on the lifelines at `centers`, with their times from the column `times_x`."""
+
     def __init__(self, canvas: Canvas, sequence: Sequence, centers: Mapping[str, int], times_x: int) -> None:
         self._canvas = canvas
         self._steps = sequence.steps
         self._happened_count = sequence.happened_count
         self._centers = centers
         self._times_x = times_x
-        self._left = times_x + _GUTTER_WIDTH
+        self._left = times_x + GUTTER_WIDTH
 
     def draw(self, top: int, minor_texts: Collection[str]) -> None:
-        shown = self._select(self._canvas.height - top, minor_texts)
+        """Draw the steps that fit below `top`, and count the others above it."""
         bottom = self._canvas.height
-        heights = self._share_rows(shown, bottom - top)
-        y, latest = top, Step(0, "")
-        for index in (each for each in shown if each < self._happened_count):
-            for row in range(y, y + heights[index] - 1):
-                self._draw_lifelines(row, self._steps[index - 1] if index else latest)
-            y += heights[index]
-            latest = self._steps[index]
-            self._draw_lifelines(y - 1, latest)
-            self._draw_step(y - 1, latest, has_row_above=heights[index] > 1)
-            is_current = index + 1 == self._happened_count < len(self._steps)
-            time = self._format_time(latest.at_s).rjust(_GUTTER_WIDTH - 1)
-            self._canvas.put(self._times_x, y - 1, time, "key+inverse" if is_current else "dim")
+        shown = self._select(bottom - top, minor_texts)
+        heights = self.share_rows([self._steps[index] for index in shown], bottom - top)
+        y = self.draw_rows(top, dict(zip(shown, heights, strict=True)))
         for row in range(y, bottom):
-            self._draw_lifelines(row, self._steps[self._happened_count - 1] if self._happened_count else latest)
+            self._draw_lifelines(row, self._find_previous(self._happened_count))
         if len(shown) < len(self._steps):
             lines = [f"{len(self._steps) - len(shown)} more", "hidden"][:top]
             for y, line in enumerate(lines, top - len(lines)):
-                self._canvas.put(self._times_x, y, line.rjust(_GUTTER_WIDTH - 1), "dim")
+                self._canvas.put(self._times_x, y, line.rjust(GUTTER_WIDTH - 1), "dim")
+
+    def draw_rows(self, top: int, heights: Mapping[int, int]) -> int:
+        """Draw the steps at these indexes, each in its number of rows. Return the next free row."""
+        y = top
+        for index, height in heights.items():
+            if index >= self._happened_count:
+                break
+            for row in range(y, y + height - 1):
+                self._draw_lifelines(row, self._find_previous(index))
+            y += height
+            step = self._steps[index]
+            self._draw_lifelines(y - 1, step)
+            self._draw_step(y - 1, step, has_row_above=height > 1)
+            is_current = index + 1 == self._happened_count < len(self._steps)
+            time = self._format_time(step.at_s).rjust(GUTTER_WIDTH - 1)
+            self._canvas.put(self._times_x, y - 1, time, "key+inverse" if is_current else "dim")
+        return y
 
     def draw_nearest(self, top: int, nearest: list[int]) -> dict[int, int]:
         """Draw as many of the steps at these indexes as fit, and mark the first. Return the index for each row."""
@@ -225,7 +289,7 @@ class _Steps:
         free = self._canvas.height - top
         for index in nearest:
             step = self._lengthen(self._steps[index])
-            free -= 1 + self._needs_row_above(step)
+            free -= self.measure(step)
             if free < 0:
                 break
             shown[index] = step
@@ -261,41 +325,36 @@ class _Steps:
         return longer
 
     def _select(self, height: int, minor_texts: Collection[str]) -> list[int]:
-        """Return the indexes of the steps that fit. The current one, the harm and its faults matter most."""
-        indexes = range(len(self._steps))
-        if sum(1 + self._needs_row_above(step) for step in self._steps) <= height:
-            return list(indexes)
-        firsts = {(step.tone, step.text): index for index, step in reversed(list(enumerate(self._steps)))}
-        climax = next((i for i in indexes if self._steps[i].tone in ("harm", "good")), len(self._steps))
-
-        def rank(index: int) -> tuple[bool, ...]:
-            step = self._steps[index]
-            is_first = firsts[step.tone, step.text] == index
-            is_cause = is_first and index < climax
-            return (
-                index + 1 == self._happened_count < len(self._steps),
-                index == climax,
-                is_cause and step.tone in ("paused", "down", "network"),
-                bool(step.record) and is_first and step.text not in minor_texts,  # a lifeline shows a fault's end too
-                bool(step.record) and is_cause,
-            )
-
+        """Return the indexes of the steps that fit. The current one matters most."""
+        ranks = rank_steps(self._steps, minor_texts)
+        ranked = sorted(range(len(ranks)), key=ranks.__getitem__, reverse=True)
+        if self._happened_count < len(self._steps):
+            ranked.sort(key=lambda index: index + 1 != self._happened_count)
         kept: list[int] = []
         free = height
-        for index in sorted(indexes, key=lambda index: (rank(index), -abs(index - climax)), reverse=True):
-            if (needed := 1 + self._needs_row_above(self._steps[index])) <= free:
+        for index in ranked:
+            if (needed := self.measure(self._steps[index])) <= free:
                 kept.append(index)
                 free -= needed
         return sorted(kept)
 
-    def _share_rows(self, shown: list[int], height: int) -> dict[int, int]:
+    def measure(self, step: Step) -> int:
+        """Return the fewest rows in which a step can be drawn."""
+        return 1 + self._needs_row_above(step)
+
+    def share_rows(self, steps: list[Step], height: int) -> list[int]:
         """Return the rows of each step. Spare ones first lift the long labels above their arrows."""
-        heights = {index: 1 + self._needs_row_above(self._steps[index]) for index in shown}
-        if 2 * len(shown) <= height:
-            return dict.fromkeys(shown, 2)
-        long = [index for index in shown if heights[index] == 1 and not self._fits_inside(self._steps[index])]
-        long.sort(key=lambda index: bool(self._place_by_sender(self._steps[index])))
-        return heights | dict.fromkeys(long[: max(0, height - sum(heights.values()))], 2)
+        if 2 * len(steps) <= height:
+            return [2] * len(steps)
+        heights = [self.measure(step) for step in steps]
+        long = [index for index, step in enumerate(steps) if heights[index] == 1 and not self._fits_inside(step)]
+        long.sort(key=lambda index: bool(self._place_by_sender(steps[index])))
+        for index in long[: max(0, height - sum(heights))]:
+            heights[index] = 2
+        return heights
+
+    def _find_previous(self, index: int) -> Step:
+        return self._steps[index - 1] if index else Step(0, "")
 
     def _format_time(self, at_s: float) -> str:
         span_s = self._steps[-1].at_s
@@ -308,7 +367,7 @@ class _Steps:
 
     def _fits_inside(self, step: Step) -> bool:
         ends = self._find_ends(step)
-        return ends is None or cell_len(_label(step)) + 3 <= abs(ends[0] - ends[1])
+        return ends is None or measure_arrow(step) <= abs(ends[0] - ends[1])
 
     def _needs_row_above(self, step: Step) -> bool:
         if step.receiver in self._centers and not step.sender:
@@ -335,9 +394,10 @@ class _Steps:
     def _draw_lifelines(self, y: int, step: Step) -> None:
         for actor, center in self._centers.items():
             self._canvas.put(center, y, *_LIFELINES[step.conditions.get(actor, "")])
-        sided = [(x, side) for actor, x in self._centers.items() for side in step.sides if actor in side]
-        for (x, side), (next_x, next_side) in pairwise(sided):
-            if side != next_side:  # an actor on neither side stands in the wall, since both sides can reach it
+        # A wall stands only between neighbors. Beside an actor that both sides reach, arrows would pass through it.
+        sides = {actor: side for side in step.sides for actor in side}
+        for (actor, x), (neighbor, next_x) in pairwise(self._centers.items()):
+            if actor in sides and neighbor in sides and sides[actor] != sides[neighbor]:
                 self._canvas.put((x + next_x) // 2, y, "┃", "cut+bold")
 
     def _draw_step(self, y: int, step: Step, *, has_row_above: bool) -> None:

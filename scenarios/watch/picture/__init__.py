@@ -6,7 +6,7 @@ How a step gets onto the screen, with a second charge as the example:
 2. `rules` applies the rules to all kept records in time order. This one matches the rule for a repeated charge, and
    becomes an `Event` of its order. When the run is over, `verdict` adds any harm that the rules missed.
 3. `builder` chooses the order to follow, adds the faults of that time (`faults`), and returns a `Sequence`.
-4. `tui.widgets.sequence` draws it.
+4. `tui.widgets.sequence` draws it, or `tui.widgets.sequence_pair` if both runs must share a small screen.
 
 `default` supplies the rules of an incident that declares none.
 

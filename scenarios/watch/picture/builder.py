@@ -13,9 +13,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cluster.telemetry.sequence import Actor, Condition, Sequence, Step
-from scenarios.spec.picture import PictureSpec
+from scenarios.spec.picture import PictureSpec, list_fault_names
 from scenarios.watch.picture.default import find_picture
-from scenarios.watch.picture.faults import describe_fault, describe_sides, list_expiries
+from scenarios.watch.picture.faults import add_groups, describe_fault, describe_sides, list_expiries
 from scenarios.watch.picture.rules import SHARED, Event, fill, list_events
 from scenarios.watch.picture.verdict import apply_verdict
 from scenarios.watch.run_view import PICTURE_RECORDS_MAX, RunView
@@ -46,7 +46,7 @@ def build_picture(run: RunView, preferred_subject: str = "", until_ns: int = sys
     own = [event for event in all_events if event.subject in (subject, SHARED)]
     events = sorted(_add_context(run, spec, own, subject), key=attrgetter("at_ns"))
     ids = _list_actors(spec, events)
-    timed = _fold(_list_steps(events, ids))
+    timed = _fold(_list_steps(spec, events, ids))
     timed += _list_caveats(run, timed)
     began_ns = timed[0][0] if timed else 0
     steps = tuple(replace(step, at_s=(at_ns - began_ns) / 1e9 / run.scale) for at_ns, step in timed)
@@ -97,6 +97,8 @@ def _add_context(run: RunView, spec: PictureSpec, own: list[Event], subject: str
         if fault.step < 0:  # the user has injected it, and expects to see it
             yield from moved
         elif fault.fault_type not in declared and not was_over:
+            if any(name in spec.minor_faults for name in list_fault_names(fault.fault_type, fault.target)):
+                moved = (event._replace(step=replace(event.step, text="")) for event in moved)
             yield from (event for event in moved if event.at_ns <= ended_ns)
 
 
@@ -130,20 +132,33 @@ def _list_actors(spec: PictureSpec, events: Iterable[Event]) -> list[str]:
 
 def _apply_change(conditions: Mapping[str, Condition], event: Event) -> dict[str, Condition]:
     changed = dict(conditions) | dict(event.change)
-    if event.lease and changed.get(event.step.sender, "") in ("", "lease"):
-        changed[event.step.sender] = "lease" if event.lease.duration_ms else ""
+    locks = dict(event.locks)
+    if event.lease:
+        locks[event.step.sender] = bool(event.lease.duration_ms)
+    for actor, is_locked in locks.items():
+        if changed.get(actor, "") in ("", "lease"):  # a pause or a crash stays visible
+            changed[actor] = "lease" if is_locked else ""
     return changed
 
 
-def _list_steps(events: Iterable[Event], actors: list[str]) -> list[tuple[Event, Step]]:
+def _label_actors(spec: PictureSpec, actors: list[str]) -> dict[str, str]:
+    """Use the plain names if they are distinct, because a short sequence has no cards that show the IDs."""
+    names = {actor: _find_name(spec, actor) or actor for actor in actors}
+    if spec.form == "sequence" and len(set(names.values())) == len(actors):
+        return names
+    return {actor: actor for actor in actors}
+
+
+def _list_steps(spec: PictureSpec, events: Iterable[Event], actors: list[str]) -> list[tuple[Event, Step]]:
     steps: list[tuple[Event, Step]] = []
     conditions: dict[str, Condition] = {}
     sides: tuple[frozenset[str], ...] = ()
     for event in events:
         conditions = _apply_change(conditions, event)
-        sides = sides if event.sides is None else event.sides
+        if event.sides is not None:
+            sides = tuple(add_groups(side, spec.groups) for side in event.sides)
         step = replace(event.step, conditions=conditions, sides=sides)
-        if event.sides and (names := describe_sides(sides, actors)):
+        if step.text and event.sides and (names := describe_sides(sides, _label_actors(spec, actors))):
             step = replace(step, text=f"{step.text}  {names}")
         if step.text:
             steps.append((event, step))

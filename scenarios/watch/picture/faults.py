@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Literal
 
 from cluster.telemetry.sequence import Step
@@ -79,7 +79,9 @@ def list_expiries(run: RunView, events: Iterable[Event]) -> Iterator[Event]:
         if now_ns - grant.at_ns >= share_min * length_ns:
             grantor = grant.step.sender
             del held[grantor, grant.step.receiver]
-            step = Step(0, grant.lease.expiry, receiver=grantor, record=grant.step.record)
+            step = Step(
+                0, grant.lease.expiry, receiver=grantor, record=grant.step.record, is_essential=grant.step.is_essential
+            )
             yield Event(
                 min(grant.at_ns + length_ns, now_ns - 1), step, cards=grant.lease.cards, change=((grantor, ""),)
             )
@@ -98,9 +100,16 @@ def list_expiries(run: RunView, events: Iterable[Event]) -> Iterator[Event]:
         yield from expire(grant, run.ended_ns or run.now_ns, 1)
 
 
-def describe_sides(sides: Iterable[frozenset[str]], actors: Iterable[str]) -> str:
-    """Name the actors on each side of a partition, or return "" if it separates none of them."""
-    names = list(actors)
+def add_groups(side: frozenset[str], groups: Mapping[str, Iterable[str]]) -> frozenset[str]:
+    """Add the groups that are wholly on this side of a partition."""
+    return side | {group for group, members in groups.items() if side.issuperset(members)}
+
+
+def describe_sides(sides: Iterable[frozenset[str]], labels: Mapping[str, str]) -> str:
+    """List the labels of the actors on each side of a partition, or return "" if it separates none of them."""
+    names = list(labels)
     groups = [group for side in sides if (group := [name for name in names if name in side])]
     groups.sort(key=lambda group: names.index(group[0]))
-    return " ╳ ".join(", ".join(group) for group in groups) if len(groups) > 1 else ""
+    if len(groups) < 2:
+        return ""
+    return " ╳ ".join(", ".join(labels[name] for name in group) for group in groups)

@@ -31,6 +31,7 @@ class Event(NamedTuple):
         fold_key: If not None, the steps with this key and the same actors are drawn as one.
         change: The conditions that begin at the step, with "" for one that ends.
         sides: The sides of a partition that begins at the step, or () if one ends.
+        locks: Whether each of some actors holds a lock after the step.
     """
 
     at_ns: int
@@ -41,6 +42,7 @@ class Event(NamedTuple):
     lease: Lease | None = None
     change: tuple[tuple[str, Condition], ...] = ()
     sides: tuple[frozenset[str], ...] | None = None
+    locks: dict[str, bool] = {}  # noqa: RUF012 - never changed
 
 
 def list_events(run: RunView, picture: PictureSpec) -> Iterator[Event]:
@@ -64,7 +66,7 @@ def list_events(run: RunView, picture: PictureSpec) -> Iterator[Event]:
                 changes = _compute_variables(rule, scope)
                 variables[subject].update(changes)
                 scope.update(changes)
-                yield _build_event(rule, record, scope)._replace(
+                yield _build_event(picture, rule, record, scope)._replace(
                     subject=subject, fold_key=index if rule.folds else None
                 )
                 break
@@ -99,17 +101,24 @@ def _compute_variables(rule: StepRule, scope: Mapping[str, Any]) -> dict[str, st
     }
 
 
-def _build_event(rule: StepRule, record: PictureRecord, scope: Mapping[str, Any]) -> Event:
-    def fill_cards(cards: Mapping[str, str]) -> dict[str, str]:
-        return {fill(actor, scope): fill(text, scope) for actor, text in cards.items()}
+def _build_event(picture: PictureSpec, rule: StepRule, record: PictureRecord, scope: Mapping[str, Any]) -> Event:
+    def fill_actor(template: str) -> str:
+        return picture.find_actor(fill(template, scope))
 
-    sender, receiver = fill(rule.sender, scope), fill(rule.receiver, scope)
+    def fill_cards(cards: Mapping[str, str]) -> dict[str, str]:
+        return {fill_actor(actor): fill(text, scope) for actor, text in cards.items()}
+
+    sender, receiver = fill_actor(rule.sender), fill_actor(rule.receiver)
     sender = "" if sender in (MISSING, receiver) else sender
-    step = Step(0, fill(rule.text, scope), sender, receiver, rule.tone, rule.is_blocked, record=record.where)
+    text = fill(rule.text, scope)
+    step = Step(
+        0, text, sender, receiver, rule.tone, rule.is_blocked, record=record.where, is_essential=rule.is_essential
+    )
+    locks = {fill_actor(actor): is_locked for actor, is_locked in rule.locked.items()}
     lease = None
     if rule.lease_ms:
         lease = Lease(_to_number(fill(rule.lease_ms, scope)), fill(rule.expiry, scope), fill_cards(rule.expiry_cards))
-    return Event(record.at_ns, step, cards=fill_cards(rule.cards), lease=lease)
+    return Event(record.at_ns, step, cards=fill_cards(rule.cards), lease=lease, locks=locks)
 
 
 def fill(template: str, scope: Mapping[str, Any]) -> str:

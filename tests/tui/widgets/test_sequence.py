@@ -56,6 +56,18 @@ def test_short_picture_keeps_the_harm_its_fault_and_the_current_step_and_counts_
     assert "step 9." in "\n".join(draw(steps, (60, 6), happened_count=10))
 
 
+def test_no_wall_stands_on_an_actor_that_both_sides_reach():
+    rows = draw([Step(0, "cut", sides=(frozenset("a"), frozenset("c")))])
+    assert rows[-1].split() == ["│"] * 3
+
+
+def test_essential_step_outlasts_those_nearer_to_the_harm():
+    steps = [Step(number, f"step {number}.", "a", "c", record="x", is_essential=number == 1) for number in range(9)]
+    rows = draw([*steps, Step(9, "harm", "a", "c", tone="harm")], (60, 3))
+    assert "step 1." in rows[1]
+    assert "harm" in rows[2]
+
+
 def test_steps_keep_their_rows_while_more_happen():
     steps = [Step(number, f"step {number}", "a", "b") for number in range(4)]
     assert draw(steps, happened_count=2)[:8] == draw(steps)[:8]

@@ -17,12 +17,13 @@ from tui.modes.incidents.setting_values import describe_changes
 from tui.modes.incidents.state import BROKEN, FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, pack_into_lines, wrap_to_rows
+from tui.widgets.drawing.spans import fit, pack_into_lines, width_of, wrap_to_rows
 
 MARGIN_WIDTH = 3  # cells
 TEXT_WIDTH_MAX = 90  # longer lines are hard to read from a distance
 _CHANGED_LABEL = " Changed: "
 _LESSON_LINES_MAX = 6
+_LESSON_STYLE = "title+tinted"
 _PICTURES_HEIGHT = 22  # enough for the cards and eight spaced steps
 Lines = list[Row]
 
@@ -89,7 +90,9 @@ def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiStat
 
 def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
     """Lay out both pictures above the lesson. The references are shown only if the pictures can spare their rows."""
-    lines = wrap_to_rows(incident.lesson, width, "title", " ", lines_max=_LESSON_LINES_MAX)
+    # The tint sets the text apart from the picture, which may need every other row.
+    text = wrap_to_rows(incident.lesson, width, _LESSON_STYLE, " ", _LESSON_STYLE, _LESSON_LINES_MAX)
+    lines: Lines = [(*row, (" " * (width - width_of(row)), _LESSON_STYLE)) for row in text]
     if incident.references and height - len(lines) > _PICTURES_HEIGHT:
         lines += wrap_to_rows("; ".join(incident.references), width - 2, "dim", " See also: ", lines_max=2)
     return _put_above(render_comparison(view, ui, width, height - len(lines)), lines, height)

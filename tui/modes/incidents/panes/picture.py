@@ -21,10 +21,10 @@ from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, group_digits, width_of
-from tui.widgets.sequence import render_cards, render_sequence
+from tui.widgets.sequence import measure_width, render_cards, render_sequence
+from tui.widgets.sequence_pair import render_pair, should_pair
 
 SIDE_BY_SIDE_WIDTH_MIN = 116  # below this, the labels of two sequences do not fit
-_SIDE_BY_SIDE_WIDTH_PER_ACTOR = 28  # with less, a card cannot hold a word such as "scheduler"
 _BODY_HEIGHT_MIN = 8  # cards are omitted if they would leave a chart or a diagram fewer rows
 _NUMBER = re.compile(r"\d+")
 _VERDICT_MARKS = {"FAIL": ("✖ ", "bad+inverse"), "PASS": ("✓ ", "good+inverse")}
@@ -47,17 +47,19 @@ def render_picture(
 
 
 def render_comparison(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Draw both runs, side by side if they fit. Otherwise each gets half of the rows, for the steps that differ."""
+    """Draw both runs, side by side if they fit. Otherwise one is above the other, and sequences share lifelines."""
     scenes = {variant: prepare_scene(view, variant) for variant in VARIANTS}
     texts = [{step.text for step in each.picture.sequence.steps} for each in scenes.values() if each]
     shapes = [{_NUMBER.sub("", text) for text in each} for each in texts]  # an ID or a token differs by chance
     common = {text for each in texts for text in each if all(_NUMBER.sub("", text) in other for other in shapes)}
-    pictures = [each.picture for each in scenes.values() if each and each.picture.spec.form == "sequence"]
-    actor_count = max((len(each.sequence.actors) for each in pictures), default=0)
-    if width < max(SIDE_BY_SIDE_WIDTH_MIN, actor_count * _SIDE_BY_SIDE_WIDTH_PER_ACTOR):
+    sequences = [each.picture.sequence for each in scenes.values() if each and each.picture.spec.form == "sequence"]
+    half = (width - 2) // 2
+    if width < SIDE_BY_SIDE_WIDTH_MIN or any(measure_width(each) > half for each in sequences):
+        if len(sequences) == len(VARIANTS) and should_pair(sequences, width, height):
+            headings = [_render_answers(view, variant, scene, width) for variant, scene in scenes.items()]
+            return fit(render_pair(sequences, headings, width, height, common), width, height, ascii=ui.ascii)
         rows = _render_both(view, scenes, ui, width, height // 2, common)
         return fit([*rows[0], *[()] * (height // 2 - len(rows[0])), *rows[1]], width, height, ascii=ui.ascii)
-    half = (width - 2) // 2
     pairs = zip_longest(*_render_both(view, scenes, ui, half, height, common), fillvalue=())
     joined = [(*left, (" " * (width - half - width_of(left)), ""), *right) for left, right in pairs]
     return fit(joined, width, height, ascii=ui.ascii)
