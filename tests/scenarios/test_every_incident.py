@@ -184,7 +184,7 @@ def test_picture_names_the_promoted_redis_from_a_record_of_its_own(real_runs: Re
         RunView(), load_updates(load_incident(slug).spec, Path(real_runs.outcome(slug, "broken").run_dir))
     )
     grants = [event.step for event in list_run_events(run) if event.step.record.startswith("picture/")]
-    assert "redis2" in {step.sender for step in grants}
+    assert "locks-b" in {step.sender for step in grants}
 
 
 @pytest.mark.slow

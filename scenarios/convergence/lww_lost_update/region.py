@@ -142,7 +142,8 @@ class Region:
         )
         # For display only: how far the timestamp lies outside the real time interval of the write.
         ahead_us = max(0, reply.stamp - wall_us()) + min(0, reply.stamp - sent_us)
-        process.history.ok(index, "set", {**details, "acks": list(reply.nodes), "ahead_s": round(ahead_us / 1e6, 1)})
+        ahead_s = round(ahead_us / 1e6 / process.scale, 1)  # a slowed run also stretches the clock skew
+        process.history.ok(index, "set", {**details, "acks": list(reply.nodes), "ahead_s": ahead_s})
 
 
 async def _sleep_until(due_s: float) -> None:

@@ -96,7 +96,7 @@ def test_fault_on_a_process_without_a_column_is_a_banner():
 def test_partition_names_its_sides_and_heals_only_during_the_run():
     lines = [lock(0, "w1", 1), fault(100, "cut", "w1 redis | w2 payd")]
     ended = fault(600, "cut", "w1 redis | w2 payd", "ended")
-    assert texts(draw([*lines, ended], 700))[1:] == ["PARTITION  w1 ╳ w2, payd", "the partition heals"]
+    assert texts(draw([*lines, ended], 700))[1:] == ["PARTITION  worker 1 ╳ worker 2, payments", "the partition heals"]
     assert texts(draw([*lines, ended, ("phases", {"ms": 605, "phase": "ending"})], 700))[-1].startswith("PARTITION")
 
 
@@ -159,6 +159,10 @@ def test_check_catches_a_false_picture(variant, old, new):
         ('add = { charges = "1" }', 'add = { charges = "l" }', "add.charges: expected a number"),
         ('source = "trace:lock.released"', 'source = "lock.released"', "invalid record source"),
         ('from = "locks"\nlease_ms = "0"', 'lease_ms = "0"', "from: required with `lease_ms`"),
+        ('follow = "order"', 'minor_faults = ["pause w2"]', "minor_faults: 'pause w2' matches no [[fault]]"),
+        ('follow = "order"', 'groups = { w1 = ["w9"] }', "groups.w1: 'w9' is not a process"),
+        ('follow = "order"', 'groups = { all = ["w1"] }', "groups.all: expected a key of `actors`"),
+        ('follow = "order"', 'groups = { w1 = ["w2"], w2 = ["w2"] }', "'w2' is already in the group 'w1'"),
     ],
 )
 def test_mistake_in_a_picture_is_named(old, new, error):
@@ -204,6 +208,30 @@ def test_misspelled_field_gives_a_warning_with_its_record():
     assert "ledger/payd.jsonl:" in warning
     assert "'charge, token ?'" in warning
     assert not list(list_picture_warnings(load_shipped("broken", "", "")))
+
+
+def test_minor_fault_has_no_step_but_stays_on_the_lifeline():
+    run = load_shipped("broken", 'follow = "order"', 'follow = "order"\nminor_faults = ["pause w1"]')
+    steps = build_picture(run).sequence.steps
+    assert all(step.record for step in steps)
+    assert [step.conditions["w1"] for step in steps[-2:]] == ["paused", ""]
+
+
+def test_manual_fault_is_drawn_even_if_the_planned_one_is_minor():
+    assert texts(build_picture(run_of("one-quorum-stale", [fault(100, "kill", "db3")], 200))) == ["CRASHES"]
+
+
+def test_group_is_on_a_side_of_a_partition_only_if_all_of_its_members_are():
+    lines = [fault(100, "cut", "kv5 | kv1 kv2 kv3 kv4"), fault(200, "cut", "kv5 kv4 | kv1 kv2 kv3")]
+    picture = build_picture(run_of("stale-config-read", lines, 300))
+    assert texts(picture) == ["PARTITION  servers 1-4 ╳ server 5", "PARTITION"]
+
+
+def test_bank_holds_its_lock_from_its_vote_until_the_decision():
+    vote = {"ms": 100, "kind": "prepared", "txn": "t1", "account": "A1"}
+    decision = {"ms": 200, "kind": "committed", "txn": "t1", "by": "c1"}
+    run = run_of("2pc-in-doubt", [("ledger/banka", vote), ("ledger/banka", decision)], 300)
+    assert [step.conditions["banka"] for step in build_picture(run).sequence.steps] == ["lease", ""]
 
 
 def test_renewed_lock_expires_after_its_last_renewal():
