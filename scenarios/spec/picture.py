@@ -34,7 +34,7 @@ from typing import Final, Literal
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.records.outcome import fault_name
+from scenarios.spec.fault_types import FAULT_NAMES
 from scenarios.spec.faults import Fault
 from scenarios.spec.sources import source_errors
 
@@ -161,7 +161,7 @@ def picture_errors(picture: PictureSpec, processes: tuple[str, ...], settings: C
 
 def list_fault_names(fault_type: str, target: str) -> tuple[str, str]:
     """Return the names that `minor_faults` can use for a fault of this stored type."""
-    name = fault_name(fault_type)
+    name = FAULT_NAMES.get(fault_type, fault_type)
     return name, f"{name} {target}"
 
 
