@@ -36,6 +36,7 @@ import msgspec
 from cluster.commands.words import did_you_mean
 from scenarios.spec.fault_types import FAULT_NAMES
 from scenarios.spec.faults import Fault
+from scenarios.spec.figure import RowRule, row_errors
 from scenarios.spec.sources import source_errors
 
 PLACEHOLDER: Final = re.compile(r"\{((?:setting\.)?\w+)(?::([,$s]))?\}")
@@ -108,6 +109,7 @@ class PictureSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_on
             appear only once they take part. An actor need not be a process.
         groups: The processes that are drawn as one actor, for a role that a different one can have in each run.
         minor_faults: The planned faults that get no step, as "TYPE" or "TYPE TARGET". The lifelines still show them.
+        row: The figure above a chart or a diagram (see `scenarios.spec.figure`).
     """
 
     form: Literal["sequence", "chart", "diagram"] = "sequence"
@@ -117,6 +119,7 @@ class PictureSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_on
     step: tuple[StepRule, ...] = ()
     groups: dict[str, tuple[str, ...]] = {}
     minor_faults: tuple[str, ...] = ()
+    row: tuple[RowRule, ...] = ()
 
     def find_actor(self, process: str) -> str:
         """Return the group of a process, or else the process itself."""
@@ -150,13 +153,11 @@ def picture_errors(picture: PictureSpec, processes: tuple[str, ...], settings: C
                 yield f"{key}: {actor!r} is neither a process nor a key of `actors`{did_you_mean(actor, known)}"
         if (rule.lease_ms or rule.is_blocked) and not rule.sender:
             yield f"{key}.from: required with `lease_ms` or `blocked`"
-        for name, test in rule.where.items():
-            if _MISTYPED_COMPARISON.match(test):
-                yield f"{key}.where.{name}: invalid comparison {test!r}; it must begin with >, >=, <, <=, == or !="
         for name, amount in rule.adds.items():
             if "{" not in amount and not _AMOUNT.fullmatch(amount):
                 yield f"{key}.add.{name}: expected a number or a placeholder, not {amount!r}"
         yield from _template_errors(key, rule, settings)
+    yield from _figure_errors(picture, settings)
 
 
 def list_fault_names(fault_type: str, target: str) -> tuple[str, str]:
@@ -185,7 +186,23 @@ def _group_errors(picture: PictureSpec, processes: tuple[str, ...]) -> Iterator[
                 yield f"{key}: {member!r} is already in the group {picture.find_actor(member)!r}"
 
 
-def _template_errors(key: str, rule: StepRule, settings: Container[str]) -> Iterator[str]:
+def _figure_errors(picture: PictureSpec, settings: Container[str]) -> Iterator[str]:
+    if len(picture.row) > _RULES_MAX:
+        yield f"view.picture.row: expected at most {_RULES_MAX} rows"
+        return
+    if picture.row and picture.form == "sequence":
+        yield 'view.picture.row: requires `form` to be "chart" or "diagram"'
+    sources = {rule.source for rule in picture.step}
+    for i, row in enumerate(picture.row):
+        key = f"view.picture.row[{i}]"
+        yield from row_errors(key, row, sources)
+        yield from _template_errors(key, row, settings)
+
+
+def _template_errors(key: str, rule: StepRule | RowRule, settings: Container[str]) -> Iterator[str]:
+    for name, test in rule.where.items():
+        if _MISTYPED_COMPARISON.match(test):
+            yield f"{key}.where.{name}: invalid comparison {test!r}; it must begin with >, >=, <, <=, == or !="
     for template in (*rule.list_templates(), *(f"{{{name}}}" for name in rule.where)):
         if len(template) > _TEXT_CHARS_MAX:
             yield f"{key}: expected texts of at most {_TEXT_CHARS_MAX} characters"

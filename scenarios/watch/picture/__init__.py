@@ -8,7 +8,7 @@ How a step gets onto the screen, with a second charge as the example:
 3. `builder` chooses the order to follow, adds the faults of that time (`faults`), and returns a `Sequence`.
 4. `tui.widgets.sequence` draws it, or `tui.widgets.sequence_pair` if both runs must share a small screen.
 
-`default` supplies the rules of an incident that declares none.
+`default` supplies the rules of an incident that declares none. `figure` fills in the rows above a chart or a diagram.
 
 Invariants:
 - Every step is a record, a fault or a violation, except a lease's expiry, which follows from its record and its length.

@@ -32,6 +32,7 @@ class Event(NamedTuple):
         change: The conditions that begin at the step, with "" for one that ends.
         sides: The sides of a partition that begins at the step, or () if one ends.
         locks: Whether each of some actors holds a lock after the step.
+        source, scope: The source of its rule and the values of its placeholders, from which a figure is filled in.
     """
 
     at_ns: int
@@ -43,6 +44,8 @@ class Event(NamedTuple):
     change: tuple[tuple[str, Condition], ...] = ()
     sides: tuple[frozenset[str], ...] | None = None
     locks: dict[str, bool] = {}  # noqa: RUF012 - never changed
+    source: str = ""
+    scope: Mapping[str, Any] = {}
 
 
 def list_events(run: RunView, picture: PictureSpec) -> Iterator[Event]:
@@ -95,7 +98,7 @@ def _find_subject(rule: StepRule, picture: PictureSpec, fields: Mapping[str, Any
 
 
 def _compute_variables(rule: StepRule, scope: Mapping[str, Any]) -> dict[str, str]:
-    sums = {name: _to_number(scope[name]) + _to_number(fill(amount, scope)) for name, amount in rule.adds.items()}
+    sums = {name: to_number(scope[name]) + to_number(fill(amount, scope)) for name, amount in rule.adds.items()}
     return {name: fill(text, scope) for name, text in rule.assigns.items()} | {
         name: f"{total:.15g}" for name, total in sums.items()
     }
@@ -117,8 +120,10 @@ def _build_event(picture: PictureSpec, rule: StepRule, record: PictureRecord, sc
     locks = {fill_actor(actor): is_locked for actor, is_locked in rule.locked.items()}
     lease = None
     if rule.lease_ms:
-        lease = Lease(_to_number(fill(rule.lease_ms, scope)), fill(rule.expiry, scope), fill_cards(rule.expiry_cards))
-    return Event(record.at_ns, step, cards=fill_cards(rule.cards), lease=lease, locks=locks)
+        lease = Lease(to_number(fill(rule.lease_ms, scope)), fill(rule.expiry, scope), fill_cards(rule.expiry_cards))
+    return Event(
+        record.at_ns, step, cards=fill_cards(rule.cards), lease=lease, locks=locks, source=rule.source, scope=scope
+    )
 
 
 def fill(template: str, scope: Mapping[str, Any]) -> str:
@@ -132,15 +137,15 @@ def _format(value: object, form: str | None) -> str:
         return MISSING
     match form:
         case ",":
-            return f"{_to_number(value):,.0f}".replace(",", " ")
+            return f"{to_number(value):,.0f}".replace(",", " ")
         case "$":
-            return f"${_to_number(value) / 100:,.2f}".replace(",", " ").replace("$-", "-$").removesuffix(".00")
+            return f"${to_number(value) / 100:,.2f}".replace(",", " ").replace("$-", "-$").removesuffix(".00")
         case "s":
-            return f"{round(_to_number(value) / 1_000, 2):g} s"
+            return f"{round(to_number(value) / 1_000, 2):g} s"
     return format_value(value)[:_VALUE_CHARS_MAX]
 
 
-def _to_number(value: object) -> float:
+def to_number(value: object) -> float:
     try:
         number = float(str(value))
     except ValueError:

@@ -11,10 +11,14 @@ from collections.abc import Collection, Mapping
 from itertools import zip_longest
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from scenarios.watch.demo import UNKNOWN_NUMBER
 from scenarios.watch.picture.builder import Picture, build_picture
+from scenarios.watch.picture.figure import build_figure, explains_run
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import curves, diagram
+from tui.modes.incidents.panes.figure import FIGURE_WIDTH_MIN, render_figure
 from tui.modes.incidents.panes.impact import measure_impact
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, describe_run_state, notable_settings
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS, IncidentState
@@ -27,6 +31,8 @@ from tui.widgets.sequence_pair import render_pair, should_pair
 SIDE_BY_SIDE_WIDTH_MIN = 116  # below this, the labels of two sequences do not fit
 _BODY_HEIGHT_MIN = 8  # cards are omitted if they would leave a chart or a diagram fewer rows
 _NUMBER = re.compile(r"\d+")
+_FIGURE_HEIGHT = 6  # kept free for a figure, so that what is below it stays in place while its rows appear
+_BELOW_FIGURE_HEIGHT_MIN = 6  # a lower chart or diagram only distracts from the figure
 _VERDICT_MARKS = {"FAIL": ("✖ ", "bad+inverse"), "PASS": ("✓ ", "good+inverse")}
 
 
@@ -54,7 +60,10 @@ def render_comparison(view: IncidentView, ui: UiState, width: int, height: int) 
     common = {text for each in texts for text in each if all(_NUMBER.sub("", text) in other for other in shapes)}
     sequences = [each.picture.sequence for each in scenes.values() if each and each.picture.spec.form == "sequence"]
     half = (width - 2) // 2
-    if width < SIDE_BY_SIDE_WIDTH_MIN or any(measure_width(each) > half for each in sequences):
+    needed_widths = [measure_width(each) for each in sequences]
+    if any(each.picture.spec.row for each in scenes.values() if each):
+        needed_widths.append(FIGURE_WIDTH_MIN)
+    if width < SIDE_BY_SIDE_WIDTH_MIN or max(needed_widths, default=0) > half:
         if len(sequences) == len(VARIANTS) and should_pair(sequences, width, height):
             headings = [_render_answers(view, variant, scene, width) for variant, scene in scenes.items()]
             return fit(render_pair(sequences, headings, width, height, common), width, height, ascii=ui.ascii)
@@ -103,11 +112,43 @@ def _render_scene(
     sequence = scene.picture.sequence
     if scene.picture.spec.form == "sequence":
         return [answers, *render_sequence(sequence, width, height - 1, minor_texts=minor_texts)]
-    cards = render_cards(sequence.actors, width)
-    cards = cards if height - 1 - len(cards) >= _BODY_HEIGHT_MIN else []
     runs = [run for run in view.runs.values() if run.view_spec == scene.whole.view_spec and run.workload_start_ns]
     render = _render_chart if scene.picture.spec.form == "chart" else _render_diagram
+    if figure := _render_figure(scene, width, height - 1):
+        room = height - 1 - len(figure)
+        if room < _BELOW_FIGURE_HEIGHT_MIN:
+            return [answers, *figure]
+        return [answers, *figure, *render(_without_step_lines(scene), runs or [scene.whole], ui, width, room)]
+    cards = render_cards(sequence.actors, width)
+    cards = cards if height - 1 - len(cards) >= _BODY_HEIGHT_MIN else []
     return [answers, *cards, *render(scene, runs or [scene.whole], ui, width, height - 1 - len(cards))]
+
+
+def _render_figure(scene: Scene, width: int, height: int) -> list[Row]:
+    """Draw the figure with its margins, or nothing if the run has none."""
+    picture = scene.picture
+    rows = build_figure(scene.whole, picture.subject)
+    if not explains_run(rows, scene.whole):
+        return []
+    reserved = max(_FIGURE_HEIGHT, len(rows))
+    if scene.shown is not scene.whole:
+        rows = build_figure(scene.whole, picture.subject, scene.shown.now_ns)
+    lines = render_figure(rows, picture.spec, width, height)
+    lines += [()] * (reserved - len(lines))
+    if height < reserved + 2:
+        return lines
+    return [(), *lines, ()]
+
+
+def _without_step_lines(scene: Scene) -> Scene:
+    """Keep only the faults among a diagram's steps, because its figure says the rest."""
+    if scene.picture.spec.form != "diagram":
+        return scene
+    sequence = scene.picture.sequence
+    faults = tuple(step for step in sequence.steps if not step.record)
+    happened_count = sum(not step.record for step in sequence.steps[: sequence.happened_count])
+    sequence = replace(sequence, steps=faults, happened_count=happened_count)
+    return scene._replace(picture=scene.picture._replace(sequence=sequence))
 
 
 def _render_chart(scene: Scene, runs: list[RunView], ui: UiState, width: int, height: int) -> list[Row]:
