@@ -29,6 +29,7 @@ from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, hash_recor
 from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.description import load_updates
 from scenarios.watch.picture.builder import list_run_events
+from scenarios.watch.picture.figure import build_figure
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.marks import slow_except
@@ -175,6 +176,16 @@ def test_picture_agrees_with_the_records_and_the_oracle(card: IncidentSpec, real
     assert card.view.picture is not None
     for variant in VARIANTS:
         check_picture(card, Path(real_runs.outcome(card.slug, variant).run_dir))
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("slug", ["bloom-skips-urls", "cms-collateral", "ot-divergence"])
+def test_programs_record_every_field_of_their_figure(slug: str, real_runs: RealRuns) -> None:
+    for variant in VARIANTS:
+        run_dir = Path(real_runs.outcome(slug, variant).run_dir)
+        rows = build_figure(apply_updates(RunView(), load_updates(load_incident(slug).spec, run_dir)))
+        assert any(row.record.startswith("picture/") for row in rows)
+        assert [row for row in rows if "?" in "".join(row.text_parts + row.cells)] == []
 
 
 @pytest.mark.exhaustive

@@ -61,6 +61,7 @@ async def main(process: Process) -> None:
         while True:
             sketch = limiter.sketch
             _trace_sketch_rows(process, sketch, args["visitor"])
+            _record_visitor_counters(process, limiter, args["visitor"])
             process.trace(
                 "sketch.level", total=sketch.total, fill=round(sketch.fill, 3), error=round(sketch.error_bound, 1)
             )
@@ -85,6 +86,18 @@ def _trace_sketch_rows(process: Process, sketch: CountMin, visitor_ip: str) -> N
         cells = {"levels": "".join(map(heat_level, row)), "marked": [visitor_column]}
         # `stands_at` is the value of the highlighted visitor's counter in this row.
         process.trace("sketch.row", row=f"row {number}", user=visitor_ip, stands_at=row[visitor_column], cells=cells)
+
+
+def _record_visitor_counters(process: Process, limiter: SketchLimiter, visitor_ip: str) -> None:
+    """Record for the picture how much of each of the visitor's counters comes from other clients."""
+    sketch = limiter.sketch
+    own = limiter.true_counts[visitor_ip]
+    counters = []
+    for row, column in zip(sketch.rows, positions(visitor_ip, sketch.shape), strict=True):
+        counters.append({"count": row[column], "others": row[column] - own})
+    process.record_for_picture(
+        "visitor.counted", own=own, counters=counters, clients=len(limiter.true_counts), width=sketch.shape.width
+    )
 
 
 def heat_level(count: int) -> str:

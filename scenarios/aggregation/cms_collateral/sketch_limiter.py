@@ -54,6 +54,7 @@ class SketchLimiter:
         self._active_settings = settings
         self.sketch = CountMin(settings.shape, conservative=settings.uses_conservative_update)
         self._exact_counts: Counter[str] = Counter()
+        self.true_counts: Counter[str] = Counter()  # of the clients in the sketch; only the picture uses them
 
     async def admit(self, user: str, now_ms: float) -> bool:
         """Count a request and return whether it is within the client's limit."""
@@ -70,4 +71,5 @@ class SketchLimiter:
         if quota is not None and settings.counts_allowlist_exactly:
             self._exact_counts[user] += 1
             return self._exact_counts[user] <= quota
+        self.true_counts[user] += 1
         return self.sketch.add(user) <= (quota or self._limit.requests)

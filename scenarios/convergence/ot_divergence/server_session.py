@@ -18,8 +18,9 @@ from collections.abc import Callable
 import msgspec
 
 from scenarios.convergence.ot_divergence.client import ClientPolicy, OtClient
+from scenarios.convergence.ot_divergence.excerpts import describe_deletion
 from scenarios.convergence.ot_divergence.keystrokes import active_editors
-from scenarios.convergence.ot_divergence.operation import NO_OP, Operation
+from scenarios.convergence.ot_divergence.operation import NO_OP, Operation, apply
 from scenarios.convergence.ot_divergence.operation_log import LogEntry
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import RpcClient
@@ -39,6 +40,8 @@ class ServerSession:
         self._send_wakeup = asyncio.Event()
         self._has_diverged = False
         self._is_loading = False
+        self._server_text = ""  # only for the picture, and only until it has its record
+        self._has_recorded_deletion = False
 
     @property
     def text(self) -> str:
@@ -77,6 +80,7 @@ class ServerSession:
     async def _load_document(self) -> None:
         body = (await self._server.call_until_answered("open", by=self._process.name)).body
         self._client = OtClient(self._process.name, body["text"], body["revision"], body["number"])
+        self._server_text = body["text"]
         self._finished_editors.update(body["left"])
 
     async def _reload_document(self) -> None:
@@ -138,13 +142,24 @@ class ServerSession:
             if self._client.has_unacked_edits and self._policy.has_local_echo and self._policy.transforms_remote_ops:
                 tie_break = "server_order" if self._policy.uses_server_tie_break else "local_first"
                 self._process.trace("text.transformed", by=entry.author, tie_break=tie_break)
-        words_before = Counter(self.text.split())
+        text_before = self.text
         operation = self._client.receive(entry, self._policy)
-        if removed := words_before - Counter(self.text.split()):
+        self._record_first_deletion(entry, text_before, operation)
+        if removed := Counter(text_before.split()) - Counter(self.text.split()):
             self._process.trace("text.removed", by=entry.author, revision=self.revision, words=list(removed))
         if entry.is_final:
             self._finished_editors.add(entry.author)
         self.on_change(operation)
+
+    def _record_first_deletion(self, entry: LogEntry, text_before: str, applied: Operation) -> None:
+        """Record for the picture where the first remote deletion landed. Later ones meet a text that has diverged."""
+        if self._has_recorded_deletion or self._process.setting("edits") != "both_ends":
+            return
+        fields = describe_deletion(self._server_text, entry.operation, text_before, applied)
+        self._server_text = apply(self._server_text, entry.operation)
+        if fields and entry.author != self._process.name:
+            self._has_recorded_deletion = True
+            self._process.record_for_picture("deletion.applied", revision=self.revision, **fields)
 
     def _check_all_edits_received(self) -> None:
         """Set the event `all_edits_received` if the log shows that every editor has finished typing."""

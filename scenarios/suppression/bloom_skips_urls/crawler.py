@@ -30,6 +30,7 @@ from typing import Any
 
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import RpcClient
+from scenarios.suppression.bloom_skips_urls import pages
 
 
 async def main(process: Process) -> None:
@@ -69,6 +70,14 @@ class Crawler:
             if url in self._high_value and url not in claimed:
                 self._process.trace("crawler.skipped", url=url, priority="high", reason="already seen")
         await asyncio.gather(*map(self._fetch, claimed))
+        followed = pages.page_url(pages.FOLLOWED_PAGE)
+        if followed in links:
+            self._process.record_for_picture(
+                "page.decided",
+                page=pages.path_of(followed),
+                is_fetched=followed in claimed,
+                is_verified=followed in to_verify,
+            )
         self._process.trace("crawler.visited", hub=hub, links=len(links), fetched=len(claimed))
 
     def _needs_exact_lookup(self, url: str) -> bool:

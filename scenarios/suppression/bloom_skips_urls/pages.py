@@ -11,10 +11,16 @@ PRELOADED_PAGES = 5_800  # pages that were crawled before the run
 NEW_LINKS_PER_HUB = 50
 OLD_LINKS_PER_HUB = 25
 SHARED_LINKS = 10  # links repeated from the previous hub, so that both crawler processes see them
+# The new page that the picture follows. Earlier pages set all of its bits in a filter for 4,000 URLs, and for 6,000.
+FOLLOWED_PAGE = 6_960
 
 
 def page_url(number: int) -> str:
     return f"https://site.example/{number:05}"
+
+
+def path_of(url: str) -> str:
+    return url[url.rindex("/") :]
 
 
 def hub_url(number: int) -> str:

@@ -24,7 +24,7 @@ from typing import Any
 
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, serve
-from scenarios.kit.sketch.bloom import Bloom, ScalableBloom, SeenFilter, shape_for
+from scenarios.kit.sketch.bloom import Bloom, ScalableBloom, SeenFilter, positions, shape_for
 from scenarios.suppression.bloom_skips_urls import pages
 
 FALSE_POSITIVE_ALARM_THRESHOLD = 0.02
@@ -52,6 +52,9 @@ class UrlFilter:
         self._filter = bloom_filter
         self._entries = 0
         self._alarmed = False
+        self._followed = None
+        if isinstance(bloom_filter, Bloom):  # in a scalable filter, a URL has no single set of bits
+            self._followed = FollowedPage(process, bloom_filter)
 
     def preload(self, count: int) -> None:
         """Preload the first `count` pages, which were crawled before this run."""
@@ -73,6 +76,8 @@ class UrlFilter:
         Trace the fill level after every `TRACE_EVERY_ENTRIES` new URLs. With `fpr_monitor=on`, raise the alarm once,
         when the estimated false positive rate exceeds the threshold.
         """
+        if self._followed:
+            self._followed.observe(url)
         if not self._filter.add(url):
             return False
         self._entries += 1
@@ -92,3 +97,39 @@ class UrlFilter:
             self._alarmed = True
             self._process.trace("filter.alarm", entries=self._entries, error=self._filter.error)
         return True
+
+
+class FollowedPage:
+    """Records for the picture which URLs had set the bits of one new page, when that page was first looked up."""
+
+    def __init__(self, process: Process, bloom_filter: Bloom) -> None:
+        self._process = process
+        self._filter = bloom_filter
+        self._url = pages.page_url(pages.FOLLOWED_PAGE)
+        self._bits = sorted(positions(self._url, bloom_filter.shape))
+        self._first_setters: dict[int, str] = {}
+        self._is_recorded = False
+
+    def observe(self, url: str) -> None:
+        """Note a URL that is about to be added to the filter."""
+        if self._is_recorded:
+            return
+        if url == self._url:
+            self._record_lookup()
+            return
+        for bit in positions(url, self._filter.shape):
+            if bit in self._bits:
+                self._first_setters.setdefault(bit, pages.path_of(url))
+
+    def _record_lookup(self) -> None:
+        self._is_recorded = True
+        self._process.record_for_picture(
+            "page.looked_up",
+            page=pages.path_of(self._url),
+            bits=self._bits,
+            values=[int(bit in self._first_setters) for bit in self._bits],
+            set_by=[self._first_setters.get(bit, "-") for bit in self._bits],
+            is_seen=self._url in self._filter,
+            entries=self._filter.added,
+            percent_set=round(100 * self._filter.fill),
+        )

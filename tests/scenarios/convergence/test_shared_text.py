@@ -37,6 +37,9 @@ class ProcessStub(FakeProcess):
         self.history = History(name, root / "history" / f"{name}.jsonl")
         self.ledger_path = root / "ledger" / f"{name}.jsonl"
 
+    def record_for_picture(self, event: str, **fields: Any) -> None:
+        pass
+
     def trace(self, event: str, **fields: Any) -> None:
         super().trace(event, **fields)
         if (
