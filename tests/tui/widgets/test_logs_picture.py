@@ -38,6 +38,13 @@ def test_two_committed_versions_are_a_conflict_and_not_an_overwrite():
     assert "overwritten" not in text
 
 
+def test_later_leader_without_a_committed_entry_is_not_said_to_be_overwritten():
+    text = joined_text(draw_logs([Side([node("a", "124", 2), node("b", "135", 1, "leader")])], 120, 20))
+    assert "lacks a committed entry" in text
+    assert "overwritten" not in text
+    assert read_marks(node("a", "12", 2), node("b", "13", 1), node("c", "124", 1))[1] == "✓✗"
+
+
 def test_entries_that_a_snapshot_hides_are_not_judged():
     leader = NodeLog("a", "leader", Log(6, [TermRun(5, 3)]), 6)
     assert read_marks(leader, node("b", "112", 1))[1] == "✓"

@@ -93,6 +93,8 @@ def write_note(standing: Standing, width: int) -> Span:
         style = "bad"
     elif standing.fate is Fate.CONFLICT:
         wordings, style = ("← committed a different entry", "← conflict"), "bad"
+    elif standing.fate is Fate.ELECTED:
+        wordings, style = ("← lacks a committed entry", "← conflict"), "bad"
     elif standing.fate is Fate.UNDECIDED:
         wordings = ("← differs; may be overwritten", "← differs")
     elif not standing.log.last_index:

@@ -22,6 +22,7 @@ class Fate(Enum):
     UNDECIDED = "undecided"  # neither version is known to be committed
     OVERWRITTEN = "overwritten"
     CONFLICT = "conflict"  # both versions are committed, which violates state-machine safety
+    ELECTED = "elected"  # a later leader lacked the committed version, which violates leader completeness
 
 
 class Standing(NamedTuple):
@@ -56,6 +57,8 @@ def compare_logs(nodes: Sequence[NodeLog]) -> Comparison:
     committer, committed = max(logs, key=lambda each: (_own_commit(*each), each[0].state == "leader"))
     committed = committed._replace(last_index=_own_commit(committer, committed))
     standings = [_compare_with_committed(node, log, committer, committed) for node, log in logs]
+    if len(logs) == len(nodes):
+        standings = _mark_later_leaders(standings)
     newest = max((each for each in standings if not each.fate), key=_rank_as_leader)
     return Comparison(committed.last_index, {each.node.name: _compare_with_newest(each, newest) for each in standings})
 
@@ -80,6 +83,16 @@ def _compare_with_committed(node: NodeLog, log: Log, committer: NodeLog, committ
         fate = Fate.CONFLICT if diverges_at <= own_commit else Fate.OVERWRITTEN
         return standing._replace(diverges_at=diverges_at, fate=fate, rival=committer.name)
     return standing if node.obstacle or behind > IN_FLIGHT_MAX else standing._replace(behind=0)
+
+
+def _mark_later_leaders(standings: list[Standing]) -> list[Standing]:
+    """Mark the diverged logs that are newer than all others. They win elections, so nothing will overwrite them."""
+    term = max(each.log.term_at(each.log.last_index) for each in standings if not each.fate)
+    marked = []
+    for each in standings:
+        is_newer = each.fate is Fate.OVERWRITTEN and each.log.term_at(each.log.last_index) > term
+        marked.append(each._replace(fate=Fate.ELECTED) if is_newer else each)
+    return marked
 
 
 def _compare_with_newest(standing: Standing, newest: Standing) -> Standing:

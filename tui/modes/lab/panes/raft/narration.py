@@ -49,7 +49,7 @@ def explain_logs(comparison: Comparison) -> Sentence | None:
 
 
 def explain_divergence(comparison: Comparison) -> Sentence | None:
-    for fate in (Fate.CONFLICT, Fate.OVERWRITTEN, Fate.UNDECIDED):
+    for fate in (Fate.CONFLICT, Fate.ELECTED, Fate.OVERWRITTEN, Fate.UNDECIDED):
         if diverged := [each for each in comparison.standings.values() if each.fate is fate]:
             return _describe_fate(
                 comparison, [each for each in diverged if each.diverges_at == diverged[0].diverges_at]
@@ -65,6 +65,8 @@ def _describe_fate(comparison: Comparison, diverged: Sequence[Standing]) -> Sent
     names = _join([each.node.name for each in diverged])
     if first.fate is Fate.CONFLICT:
         return f"{rival} has committed one entry {index}, and {names} another. Raft must never allow that.", "bad"
+    if first.fate is Fate.ELECTED:
+        return f"{rival} has committed entry {index}, but a later leader lacks it. Raft must never allow that.", "bad"
     if first.fate is Fate.UNDECIDED:
         return (
             f"Entry {index} is from term {rival_term} on {rival}, but from another term on {names}. "
