@@ -1,7 +1,8 @@
 """Measures a run's customer impact as one number, such as "10 customers charged twice".
 
 An incident can define this number in the [demo.counter] section of its spec. Otherwise, a finished run shows its
-violation count, and a run in progress shows a provisional number.
+violation count, and a run in progress shows a provisional number. If the spec's number does not explain a run's
+verdict, as can happen with other settings, the rule that decided the verdict is named instead.
 
 The provisional number comes from the spec's [view] section, which defines counters and a table for the run. A
 counter or a table column can have a condition such as `bad = "> 10"` that says which values are wrong (see
@@ -17,8 +18,9 @@ import msgspec
 
 from cluster.text.phrases import pluralize
 from scenarios.spec.demo import HeadlineNumber
+from scenarios.spec.view import rule_display_name
 from scenarios.watch.cells import format_cell
-from scenarios.watch.demo import UNKNOWN_NUMBER, format_headline_number
+from scenarios.watch.demo import UNKNOWN_NUMBER, format_headline_number, headline_number
 from scenarios.watch.ratings import Rating, rate_cell, rate_value
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import VERDICT_STYLES
@@ -42,14 +44,47 @@ class Impact(msgspec.Struct, frozen=True):
     style: str
 
 
-def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None) -> Impact | None:
-    """Return the run's impact, or None if there is nothing to count yet. `demo_counter` is [demo.counter], if any."""
+def measure_impact(run: RunView, demo_counter: HeadlineNumber | None = None, main_rule: str = "") -> Impact | None:
+    """Return the run's impact, or None if there is nothing to count yet.
+
+    `demo_counter` is [demo.counter], if any, and `main_rule` is the rule in [verdict].
+    """
     if demo_counter is not None:
-        return _impact_from_spec(run, demo_counter) if run.workload_start_ns else None
+        if not run.workload_start_ns:
+            return None
+        return _impact_from_deciding_rule(run, demo_counter, main_rule) or _impact_from_spec(run, demo_counter)
     if run.outcome is not None:
         violations = run.outcome.violations.count
         return Impact(violations, f"{pluralize(violations, 'violation')} found", VERDICT_STYLES[run.outcome.verdict])
     return _impact_from_counters(run) or _impact_from_rows(run) if run.workload_start_ns else None
+
+
+def _impact_from_deciding_rule(run: RunView, definition: HeadlineNumber, main_rule: str) -> Impact | None:
+    """Name the rule that decided the verdict, or return None if the spec's number explains that verdict.
+
+    Without retries, for example, no customer is charged twice, but the run fails because outcomes are unknown.
+    """
+    if run.outcome is None:
+        return None
+    counts = run.outcome.violations.by_rule
+    measured_rule = definition.rule or main_rule
+    if run.outcome.verdict == "FAIL" and counts:
+        has_other_cause = bool(measured_rule) and measured_rule not in counts
+        if has_other_cause or headline_number(run, definition) == 0:
+            rule = max(counts, key=counts.__getitem__)
+            return Impact(counts[rule], f"× {rule_display_name(run.view_spec, rule)}", "bad")
+    if run.outcome.verdict == "PASS" and not counts and _does_counter_look_wrong(run, definition.dashboard_counter):
+        return Impact("no", rule_display_name(run.view_spec, measured_rule) or "violations", "good")
+    return None
+
+
+def _does_counter_look_wrong(run: RunView, title: str) -> bool:
+    """Return whether a counter would read as a failure, like a total that was never published and so shows 0."""
+    for counter, cell in zip(run.view_spec.counter, run.counters, strict=True):
+        if counter.title == title:
+            shown = cell.rated_value if format_cell(cell.rated_value) else 0
+            return rate_value(counter, shown) is Rating.BAD
+    return False
 
 
 def _impact_from_spec(run: RunView, definition: HeadlineNumber) -> Impact:

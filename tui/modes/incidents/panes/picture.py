@@ -183,7 +183,8 @@ def _render_answers(view: IncidentView, variant: str, scene: Scene | None, width
 def _describe_impact(view: IncidentView, variant: str, run: RunView | None) -> Span:
     """Only a verdict makes the row red or green, because a run can have wrong values and still pass."""
     demo = view.incident.demo if view.incident else None
-    impact = measure_impact(run, demo.headline_number if demo else None) if run else None
+    main_rule = view.incident.violation_rule if view.incident else ""
+    impact = measure_impact(run, demo.headline_number if demo else None, main_rule) if run else None
     is_inconclusive = run is not None and run.is_over and (not run.outcome or run.outcome.verdict not in _VERDICT_MARKS)
     if run is None or impact is None or is_inconclusive:
         status, style = describe_run_state(view, variant)
