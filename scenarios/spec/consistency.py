@@ -12,6 +12,7 @@ from collections.abc import Collection, Iterator
 import msgspec
 
 from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
 from scenarios.spec.backends import (
     backend_errors,
     replicas,
@@ -20,7 +21,7 @@ from scenarios.spec.backends import (
     with_valid_server_counts,
 )
 from scenarios.spec.causes import cause_errors
-from scenarios.spec.demo import DemoSpec, demo_errors
+from scenarios.spec.demo import DemoSpec, WrongFix, demo_errors
 from scenarios.spec.drill import drill_errors
 from scenarios.spec.fault_validation import SpecNames, fault_errors
 from scenarios.spec.links import LinkSpec
@@ -37,6 +38,7 @@ from scenarios.spec.model import (
 from scenarios.spec.parts import SLUG_LENGTH_MAX, duplicate_errors, duration_errors, unknown_setting_error
 from scenarios.spec.picture import minor_fault_errors, picture_errors
 from scenarios.spec.processes import expand_process_counts, proc_errors, process_count_errors, with_valid_counts
+from scenarios.spec.settings import resolve_settings
 from scenarios.spec.view_validation import view_errors
 
 _SETTING_NAME = re.compile(r"[^\s=]+\Z")
@@ -95,6 +97,24 @@ def _demo_reference_errors(spec: IncidentSpec, demo: DemoSpec) -> Iterator[str]:
     for i, caption in enumerate(demo.captions):
         if caption.when and caption.when not in spec.assignments:
             yield unknown_setting_error(f"demo.say[{i}].when", caption.when, spec.assignments)
+    for i, fix in enumerate(demo.wrong_fixes):
+        yield from _wrong_fix_errors(f"demo.wrong_fix[{i}]", fix, spec)
+    names = [setting.name for setting in spec.settings]
+    for name in demo.changes:
+        if name not in names:
+            yield f"demo.changes: unknown setting {name!r}{format_choices(name, names)}"
+
+
+def _wrong_fix_errors(key: str, fix: WrongFix, spec: IncidentSpec) -> Iterator[str]:
+    if not fix.settings:
+        return
+    try:
+        settings = resolve_settings(spec, "broken", fix.settings)
+    except UsageError as error:
+        yield f"{key}.settings: {error}"
+        return
+    if settings == spec.variant_settings("broken"):
+        yield f"{key}.settings: the broken variant already has these values"
 
 
 def _scenario_timing_errors(info: ScenarioInfo) -> Iterator[str]:

@@ -39,6 +39,7 @@ from scenarios.spec.sources import COMPARISON, source_errors
 from scenarios.spec.view import View
 
 ANSWERS_MAX = 5  # answers to `question`, including the right one
+WRONG_FIXES_MAX = 3  # with the right fix and one explanation, these fill a terminal of 24 rows
 SCALE_MAX = 16  # the largest value of `scale`
 PLACEHOLDERS = ("number", "bad")  # the names that a caption's text may have in braces
 TRIGGERS = (
@@ -100,6 +101,22 @@ class Caption(SpecTable, frozen=True, kw_only=True):
     when: str = ""
 
 
+class WrongFix(SpecTable, frozen=True, kw_only=True):
+    """A `[[demo.wrong_fix]]` table: a tempting change that does not fix the incident.
+
+    Attributes:
+        text: The change, as it is offered to the audience.
+        why_not: Why it fails.
+        settings: The `NAME=VALUE` changes to the broken variant that show it failing. Without any, it cannot be run.
+        rule: The rule that such a run violates, if it is not the one in `[verdict]`.
+    """
+
+    text: str
+    why_not: str
+    settings: tuple[str, ...] = ()
+    rule: str = ""
+
+
 class DemoSpec(SpecTable, frozen=True, kw_only=True):
     """The `[demo]` table.
 
@@ -111,6 +128,9 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
         headline_number (key `counter`): The number above the picture.
         captions (key `caption`): The captions, in chronological order.
         scale: The factor by which the run is slowed down, so that the audience can read each caption.
+        wrong_fixes (key `wrong_fix`): The fixes that are offered beside the right one. By default, these are taken
+            from the drill's mitigating and harmful actions.
+        changes: For each setting that the fixed variant changes, that change in words.
     """
 
     summary: str = msgspec.field(name="headline")
@@ -120,6 +140,8 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
     scale: float = 1.0
     headline_number: HeadlineNumber = msgspec.field(name="counter")
     captions: tuple[Caption, ...] = msgspec.field(default=(), name="say")
+    wrong_fixes: tuple[WrongFix, ...] = msgspec.field(default=(), name="wrong_fix")
+    changes: dict[str, str] = msgspec.field(default_factory=dict)
 
 
 def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Iterator[str]:
@@ -127,6 +149,8 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
     yield from _headline_number_errors(demo.headline_number, view)
     if not 1 <= len(demo.wrong_answers) <= ANSWERS_MAX - 1:
         yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} wrong answers, got {len(demo.wrong_answers)}"
+    if len(demo.wrong_fixes) > WRONG_FIXES_MAX:
+        yield f"demo.wrong_fix: expected at most {WRONG_FIXES_MAX} wrong fixes, got {len(demo.wrong_fixes)}"
     if not 1 <= demo.scale <= SCALE_MAX:
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
     for i, caption in enumerate(demo.captions):

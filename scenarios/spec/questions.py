@@ -7,7 +7,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 from zlib import crc32
 
@@ -24,11 +24,16 @@ FIX_QUESTION = "Which change fixes the failure?"
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """One possible answer to a question. `right` means correct. `explanation` is shown after the audience chooses."""
+    """One possible answer to a question. `right` means correct. `explanation` is shown after the audience chooses.
+
+    A wrong fix that can be run has the `settings` to apply to the broken variant, and the `rule` that it then violates.
+    """
 
     text: str
     right: bool
     explanation: str = ""
+    settings: tuple[str, ...] = ()
+    rule: str = ""
 
 
 class Questions(msgspec.Struct, frozen=True):
@@ -68,20 +73,23 @@ def describe_right_answer(answers: Sequence[Answer]) -> str:
     return next((f"Answer {letter_of(i)}: {each.text}" for i, each in enumerate(answers) if each.right), "")
 
 
-def build_questions(spec: IncidentSpec) -> Questions:
-    """Build the questions.
+def describe_wrong_answers(answers: Sequence[Answer]) -> list[str]:
+    """Return a line such as "Not a (Increase the TTL): A pause can outlast any TTL." for each wrong answer."""
+    lines = []
+    for position, answer in enumerate(answers):
+        if not answer.right:
+            lines.append(f"Not {letter_of(position)} ({answer.text}): {answer.explanation}")
+    return lines
 
-    The candidate fixes are the correct fix, at most one partial mitigation, and up to `HARMFUL_MAX` harmful actions.
-    """
+
+def build_questions(spec: IncidentSpec) -> Questions:
+    """Build the questions about the outcome, the root cause and the fix."""
     drill = spec.drill
     diagnoses = sorted(drill.diagnoses, key=lambda diagnosis: not diagnosis.right)[:CAUSES_MAX]
     causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in diagnoses)
     fixes = (
         _parse_answer(next(iter(drill.fixing_actions), "") or _describe_fixed_variant(spec), right=True),
-        *(
-            _parse_answer(text, right=False)
-            for text in (*drill.mitigating_actions[:1], *drill.harmful_actions[:HARMFUL_MAX])
-        ),
+        *_list_wrong_fixes(spec),
     )
     questions = Questions(
         objective=spec.report.goal,
@@ -100,14 +108,27 @@ def build_questions(spec: IncidentSpec) -> Questions:
     )
 
 
+def _list_wrong_fixes(spec: IncidentSpec) -> Iterator[Answer]:
+    """Yield the demo's wrong fixes. If it has none, borrow one mitigation and the harmful actions from the drill."""
+    if spec.demo is not None and spec.demo.wrong_fixes:
+        for fix in spec.demo.wrong_fixes:
+            rule = fix.rule or spec.verdict.violation_rule
+            yield Answer(fix.text, right=False, explanation=fix.why_not, settings=fix.settings, rule=rule)
+        return
+    for entry in spec.drill.mitigating_actions[:1]:
+        yield _parse_answer(entry, right=False, default_explanation="That limits the damage, but the cause remains.")
+    for entry in spec.drill.harmful_actions[:HARMFUL_MAX]:
+        yield _parse_answer(entry, right=False, default_explanation="That does more harm, and the cause remains.")
+
+
 def _describe_fixed_variant(spec: IncidentSpec) -> str:
     changes = [f"{setting.name}={setting.fixed}" for setting in spec.settings if setting.fixed != setting.broken]
     return f"Set {', '.join(changes)}"
 
 
-def _parse_answer(entry: str, *, right: bool) -> Answer:
+def _parse_answer(entry: str, *, right: bool, default_explanation: str = "") -> Answer:
     text, explanation = split_reason(entry)
-    return Answer(text, right, explanation)
+    return Answer(text, right, explanation or default_explanation)
 
 
 def _sort_by_hash(answers: Iterable[Answer]) -> tuple[Answer, ...]:

@@ -23,6 +23,7 @@ from scenarios.drill.trainee.observer import observe_run
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
 from scenarios.spec.model import IncidentSpec
+from scenarios.spec.questions import Answer, build_questions
 from scenarios.verdict.expectations import check_case, compare_pair
 from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, hash_record_files, verify
@@ -287,3 +288,18 @@ def test_metamorphic_case_holds(card: IncidentSpec, wanted: MetamorphicCase, rea
 
 def _copy(run_dir: str, to: Path) -> Path:
     return Path(shutil.copytree(run_dir, to / "run"))
+
+
+def _runnable_wrong_fixes() -> Iterator[object]:
+    for card in CARDS:
+        for fix in build_questions(card).fixes:
+            if fix.settings:
+                yield pytest.param(card, fix, id=f"{card.slug}-{','.join(fix.settings)}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("card", "fix"), list(_runnable_wrong_fixes()))
+def test_wrong_fix_violates_the_rule_that_it_claims(card: IncidentSpec, fix: Answer, real_runs: RealRuns) -> None:
+    outcome = real_runs.outcome(card.slug, "broken", fix.settings)
+    assert outcome.verdict == "FAIL", outcome
+    assert fix.rule in outcome.violations.by_rule, fix.explanation

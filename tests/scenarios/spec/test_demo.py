@@ -15,6 +15,14 @@ from tests.scenarios.spec.test_model import TEXT
     ("old", "new", "said"),
     [
         ('headline = "One', 'headlin = "One', "demo.headlin: unknown key"),
+        ('settings = ["ttl_ms=2000"]', 'settings = ["ttl_ms=7"]', "demo.wrong_fix[0].settings: ttl_ms=7: expected one"),
+        ('settings = ["ttl_ms=2000"]', 'settings = ["ttl_ms=1000"]', "demo.wrong_fix[0].settings: the broken variant"),
+        (
+            'settings = ["ttl_ms=2000"]',
+            'settings = ["lock=redlock5", "fencing=on"]',
+            "demo.wrong_fix[0].settings: lock=redlock5 with fencing=on: Redlock does not",
+        ),
+        ('fencing = "pay', 'fence = "pay', "demo.changes: unknown setting 'fence'"),
         ('correct = "all ten"', "", "demo.correct: missing required key"),
         ('column = "charges"', 'colum = "charges"', "demo.counter.colum: unknown key"),
         (
@@ -74,6 +82,8 @@ def test_demo_table_is_optional() -> None:
     asked = build_questions(card)
     assert (card.demo, asked.headline, asked.outcomes) == (None, "", ())
     assert build_questions(parse_spec(TEXT, "incident.toml")).causes == asked.causes
+    wrong_fixes = {fix.text: fix.explanation for fix in asked.fixes if not fix.right}
+    assert wrong_fixes["Increase the lock TTL"] == "That limits the damage, but the cause remains."
 
 
 def test_answers_have_a_stable_shuffled_order() -> None:
