@@ -121,8 +121,8 @@ def command(
 ) -> int:
     """Present incidents, or a talk on Raft, gossip or failure detection.
 
-    Press n to step through each incident: question, broken run, fixes, fixed run, lesson. Press A to restart the
-    current incident.
+    Press n to step through each incident: question, broken run, fixes, fixed run, lesson. At the fixes, press the
+    letter of the audience's answer, and r to run it. Press A to restart the current incident.
     """
     from tui.cli.dashboard import require_terminal
     from tui.modes.demo.state import DemoState
@@ -234,13 +234,14 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
 def _list_prompts(slug: str) -> Iterator[str]:
     """Yield the presenter's notes, which the audience's screen does not show."""
     from scenarios.catalog import find_entry
-    from scenarios.spec.questions import FIX_QUESTION, describe_right_answer
+    from scenarios.spec.questions import FIX_QUESTION, describe_right_answer, describe_wrong_answers
     from tui.modes.incidents.loading import build_incident_details
 
     incident = build_incident_details(find_entry(slug))
     question, answers = incident.questions.opening
     yield f"Ask the audience: {question} {describe_right_answer(answers)}".rstrip()
     yield f"After the broken run, ask: {FIX_QUESTION} {describe_right_answer(incident.questions.fixes)}"
+    yield from describe_wrong_answers(incident.questions.fixes)
     yield from (f"See also: {reference}" for reference in incident.references)
 
 

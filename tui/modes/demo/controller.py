@@ -5,7 +5,8 @@
 Invariants:
 - Both runs are set up while the question is shown. A run's workload starts when the presenter reaches its step.
 - Going back shows an earlier step without affecting a run.
-- Keys that discard a run are capital letters, such as `A` (restart).
+- Keys that discard the broken or the fixed run are capital letters, such as `A` (restart).
+- The trial of a wrong fix ends when it leaves the screen.
 - If a live run is too slow or has an unexpected verdict, the demo announces a switch to a recording, if there is one.
 """
 
@@ -20,6 +21,7 @@ from msgspec.structs import replace
 from tui.modes.demo.runs import DemoRuns, RunSwitcher
 from tui.modes.demo.state import DemoState
 from tui.modes.demo.stepping import RunStepper
+from tui.modes.demo.trial import TrialRunner
 from tui.modes.demo.watchdog import LiveRunWatchdog
 from tui.modes.incidents.reducer import reconcile_selection
 from tui.modes.incidents.state import VARIANTS
@@ -38,6 +40,7 @@ class DemoController(Controller):
     def __init__(self, context: Context, runs: DemoRuns) -> None:
         super().__init__(context)
         self._switcher = RunSwitcher(self._store, self._dashboard, runs)
+        self._trials = TrialRunner(self._store, self._dashboard, runs)
         self._watchdog = LiveRunWatchdog()
         stepper = RunStepper(self._store, self._dashboard)
         self._handlers: dict[str, Callable[[], None]] = {
@@ -46,14 +49,15 @@ class DemoController(Controller):
             "agenda": partial(self._move_agenda_cursor, 0),
             "agenda-up": lambda: None,
             "agenda-down": lambda: None,
-            "previous-step": partial(self._move_steps, -1),
+            "previous-step": self._go_back,
+            "run-fix": self._run_chosen_fix,
             "run-forward": partial(stepper.step, 1),
             "run-back": partial(stepper.step, -1),
             "freeze-runs": partial(self._set_frozen, frozen=True),
             "next-incident": partial(self._go_to_incident, 1),
             "previous-incident": partial(self._go_to_incident, -1),
             "restart-incident": partial(self._go_to_incident, 0),
-            "recorded": self._switcher.switch_to_recording,
+            "recorded": self._switch_to_recording,
             "quit-demo": self._quit,
         }
 
@@ -77,11 +81,20 @@ class DemoController(Controller):
             return
         if action.name != "quit-demo" and self._state.quit_pending:
             self._set_state(replace(self._state, quit_pending=False))
+        if action.name in ("choose-fix", "run-fix") and self._state.step != "remedies":
+            self._dashboard.show_toast("this key works on the list of possible fixes, after the broken run")
+            return
         if self._state.is_frozen and action.name not in ("run-forward", "run-back"):
             self._set_frozen(frozen=False)
             if action.name == "freeze-runs":
                 return
-        self._handlers[action.name]()
+        if action.name == "choose-fix":
+            self._choose_fix(action, key)
+        else:
+            self._handlers[action.name]()
+
+    async def close(self) -> None:
+        await self._trials.close()
 
     def _set_state(self, demo: DemoState) -> None:
         self._store.dispatch(r.StateChanged(demo))
@@ -100,6 +113,10 @@ class DemoController(Controller):
         if problem := self._watchdog.find_problem(self._store.mode_view(IncidentView), self._state):
             self._switcher.fall_back_to_recording(problem)
 
+    def _switch_to_recording(self) -> None:
+        self._trials.stop()
+        self._switcher.switch_to_recording()
+
     # ---- steps ------------------------------------------------------------------------------------------------------
 
     def _advance(self) -> None:
@@ -108,18 +125,57 @@ class DemoController(Controller):
         else:
             self._move_steps(1)
 
+    def _go_back(self) -> None:
+        if self._state.trial is not None:
+            self._trials.stop()
+        else:
+            self._move_steps(-1)
+
     def _move_steps(self, offset: int) -> None:
+        self._trials.stop()
         index = DemoState.STEPS.index(self._state.step) + offset
         if index >= 0:
             self._set_state(replace(self._state, step=DemoState.STEPS[index], moment=None))
             if offset > 0 and self._state.step in VARIANTS:
                 self._switcher.start_variant(self._state.step)
+            if self._state.step == "lesson":
+                self._switcher.finish_recording()
 
     def _set_frozen(self, *, frozen: bool) -> None:
-        if frozen and not any(run.phase == "running" for run in self._store.mode_view(IncidentView).runs.values()):
+        view, _ = self._state.locate_run(self._store.mode_view(IncidentView))
+        if frozen and not any(run.phase == "running" for run in view.runs.values()):
             return  # nothing to freeze
         self._set_state(replace(self._state, is_frozen=frozen))
         self._switcher.set_frozen(frozen=frozen)
+        self._trials.set_frozen(frozen=frozen)
+
+    # ---- the audience's fix -----------------------------------------------------------------------------------------
+
+    def _choose_fix(self, action: Action, key: str) -> None:
+        incident = self._store.mode_view(IncidentView).incident
+        if incident is None or incident.slug != self._state.slug:
+            return  # still loading
+        letters = action.keys[: len(incident.questions.fixes)]
+        if key not in letters:
+            self._dashboard.show_toast(f"press the letter of a fix: {', '.join(letters)}")
+            return
+        self._trials.stop()
+        position = letters.index(key)
+        earlier = [each for each in self._state.chosen_fixes if each != position]
+        self._set_state(replace(self._state, chosen_fixes=(*earlier, position)))
+
+    def _run_chosen_fix(self) -> None:
+        fix = self._state.find_chosen_fix(self._store.mode_view(IncidentView))
+        if fix is None:
+            self._dashboard.show_toast("first choose a fix by its letter")
+        elif fix.right:
+            self._advance()
+        elif not fix.settings:
+            self._dashboard.show_toast("this answer has no run to show")
+        elif self._state.recorded_only:
+            self._dashboard.show_toast("a wrong fix runs live: start the demo without --recorded")
+        else:
+            self._trials.start(fix.settings)
 
     # ---- agenda -----------------------------------------------------------------------------------------------------
 
@@ -149,9 +205,11 @@ class DemoController(Controller):
                 "this is the last incident: press q to quit" if offset > 0 else "this is the first incident"
             )
             return
+        self._trials.stop()
         self._set_state(
             replace(
-                demo,
+                self._state,
+                chosen_fixes=(),
                 agenda_index=demo.agenda_index + offset,
                 step=DemoState.STEPS[0],
                 remaining_s=demo.incident_duration_s,

@@ -27,6 +27,12 @@ FOOTER = Footer(
         FOOTER_TAIL_PRIORITIES,
     )
 )
+FIXES_FOOTER = Footer(
+    (
+        {"choose-fix": 0, "run-fix": 0, "next-step": 0, "previous-step": 1, "agenda": 4, "quit-demo": 2},
+        FOOTER_TAIL_PRIORITIES,
+    )
+)
 
 ACTIONS = (
     Action(
@@ -38,6 +44,24 @@ ACTIONS = (
         label="Next",
         description="Go to the next stage, or from the lesson to the next incident. "
         "You can also press →, enter or pgdn.",
+    ),
+    Action(
+        name="choose-fix",
+        scope="demo",
+        keys=("a", "b", "c", "d"),
+        key_label="a-d",
+        group="stage",
+        label="Answer",
+        description="Choose one of the possible fixes by its letter. If it is wrong, show why.",
+    ),
+    Action(
+        name="run-fix",
+        scope="demo",
+        keys=("r",),
+        key_label="r",
+        group="stage",
+        label="Run it",
+        description="Run the chosen fix. A wrong fix can be run if it is a setting, except with --recorded.",
     ),
     Action(
         name="freeze-runs",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from tui.modes.demo import keys
+from tui.modes.demo.state import DemoState
 from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
@@ -39,6 +40,9 @@ class DemoMode(Mode["DemoController"]):
         return keys.SCOPES
 
     def footer(self, ui: UiState) -> Footer:
+        demo = ui.mode_state(DemoState)
+        if demo.step == "remedies" and demo.trial is None:
+            return keys.FIXES_FOOTER
         return keys.FOOTER
 
     def help(self, ui: UiState) -> ModeHelp:

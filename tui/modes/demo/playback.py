@@ -44,10 +44,15 @@ class PairPlayback:
         self._started = {variant: asyncio.Event() for variant in VARIANTS}
         self._cancel_scope: asyncio.Timeout | None = None  # expires to cancel the current playback
         self._is_frozen = False
+        self._skips_to_end = False
 
     def start_variant(self, variant: str) -> None:
         """Start replaying one run, now or as soon as `play` has loaded it."""
         self._started[variant].set()
+
+    def finish(self) -> None:
+        """Skip the rest of each run that has been started."""
+        self._skips_to_end = True
 
     def set_frozen(self, *, frozen: bool) -> None:
         self._is_frozen = frozen
@@ -55,6 +60,7 @@ class PairPlayback:
     def stop(self) -> None:
         """Cancel the playback, and reset both variants to not started."""
         self._is_frozen = False
+        self._skips_to_end = False
         self._started = {variant: asyncio.Event() for variant in VARIANTS}
         if self._cancel_scope is not None:
             self._cancel_scope.reschedule(asyncio.get_running_loop().time())
@@ -125,7 +131,7 @@ class PairPlayback:
             now_s = time.monotonic()
             elapsed_s += 0.0 if self._is_frozen else (now_s - last_s) * playback.scale / (time_scale or 1.0)
             last_s = now_s
-            skip_ahead = not time_scale or run.ended_ns  # fast-forward through the shutdown
+            skip_ahead = self._skips_to_end or not time_scale or run.ended_ns  # fast-forward through the shutdown
             run = apply_updates(
                 run,
                 playback.advance_to(sys.maxsize if skip_ahead else playback.workload_start_ns + round(elapsed_s * 1e9)),

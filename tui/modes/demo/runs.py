@@ -9,6 +9,7 @@ A *switch* replaces the displayed pair of runs. Switches run in the background, 
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
@@ -18,6 +19,7 @@ from cluster.core.errors import UsageError
 from tui.modes.demo.playback import IncidentViewOwner, PairPlayback
 from tui.modes.demo.recordings import find_shipped_pair
 from tui.modes.demo.state import DemoState
+from tui.modes.incidents.runs import IncidentRuns
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
@@ -34,6 +36,7 @@ class DemoRuns(IncidentViewOwner, Protocol):
     async def find_stored_pair(self, slug: str) -> tuple[Path, Path]: ...
     def start_workload(self, variant: str) -> None: ...
     def set_frozen(self, *, frozen: bool) -> None: ...
+    def create_sibling(self, on_change: Callable[[IncidentView], None]) -> IncidentRuns: ...
 
 
 class RunSwitcher:
@@ -56,6 +59,10 @@ class RunSwitcher:
         """Start the broken or the fixed run, as named by `variant`, either live or from the recording."""
         self._runs.start_workload(variant)
         self._playback.start_variant(variant)
+
+    def finish_recording(self) -> None:
+        """Skip to the end of both recorded runs. Live runs continue at their own pace."""
+        self._playback.finish()
 
     def set_frozen(self, *, frozen: bool) -> None:
         self._playback.set_frozen(frozen=frozen)

@@ -29,13 +29,15 @@ class RunStepper:
     async def _step(self, offset: int) -> None:
         async with self._lock:
             before = self._store.ui.mode_state(DemoState)
-            run = self._store.mode_view(IncidentView).runs.get(before.step)
+            view, variant = before.locate_run(self._store.mode_view(IncidentView))
+            run = view.runs.get(variant)
             if run is None or not run.workload_start_ns:
-                self._dashboard.show_toast("only the broken run and the fixed run can be stepped through")
+                self._dashboard.show_toast("there is no run on screen to step through")
                 return
-            moments = await self._list_moments(run, before.step, is_stepping=before.moment is not None)
+            moments = await self._list_moments(view, variant, is_stepping=before.moment is not None)
             state = self._store.ui.mode_state(DemoState)
-            current = self._store.mode_view(IncidentView).runs.get(state.step)
+            view, variant = state.locate_run(self._store.mode_view(IncidentView))
+            current = view.runs.get(variant)
             if current is None or current.description != run.description or state.step != before.step:
                 return  # the speaker has moved on, or restarted the run
             shown_ns = (state.moment or moments[-1]).now_ns
@@ -45,11 +47,12 @@ class RunStepper:
             label = f"{index + 1} of {len(moments)}"
             self._store.dispatch(r.StateChanged(replace(state, moment=moment, moment_label=label)))
 
-    async def _list_moments(self, run: RunView, variant: str, *, is_stepping: bool) -> list[RunView]:
+    async def _list_moments(self, view: IncidentView, variant: str, *, is_stepping: bool) -> list[RunView]:
+        run = view.runs[variant]
         assert run.description is not None
         run_dir, loaded_ns, moments = self._loaded
         if run_dir != run.description.run_dir or (loaded_ns != run.now_ns and not is_stepping):
-            moments = await asyncio.to_thread(_load_moments, self._store.mode_view(IncidentView), variant)
+            moments = await asyncio.to_thread(_load_moments, view, variant)
             self._loaded = run.description.run_dir, run.now_ns, moments
         # A recording's directory has the whole run, although its playback may not have come so far.
         return [*(each for each in moments[:-1] if each.now_ns < run.now_ns), run]

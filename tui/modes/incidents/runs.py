@@ -73,6 +73,10 @@ class IncidentRuns(IncidentBrowser):
         self._released_variants: set[str] = set()  # variants whose demo workload may start
         self._idle = asyncio.Event()  # set when the previous run has shut down
 
+    def create_sibling(self, on_change: Callable[[IncidentView], None]) -> IncidentRuns:
+        """Return an independent instance with the same directory and defaults, for a run beside this one's."""
+        return IncidentRuns(self._runs_dir, on_change, self._notify, self._defaults)
+
     def override_setting(self, slug: str, variant: str, name: str, value: str) -> None:
         """Change a setting for a variant's next run. Raise `UsageError` if the setting or combination is invalid."""
         spec = _require_spec(slug)

@@ -45,7 +45,19 @@ def differing_values(view: IncidentView) -> dict[str, tuple[str, str]]:
 
 
 def describe_changes(view: IncidentView) -> list[str]:
-    return [f"{name} {before} → {after}" for name, (before, after) in differing_values(view).items()]
+    """Describe each setting that differs between the runs: in the words of `[demo.changes]`, or else by its values."""
+    words: dict[str, str] = {}
+    if view.incident is not None and view.incident.demo is not None:
+        words = view.incident.demo.changes
+    spec_values = {setting.name: (setting.broken_value, setting.fixed_value) for setting in view.settings}
+    changes = []
+    for name, (before, after) in differing_values(view).items():
+        # A rehearsal of an older spec can have other values than those that the words describe.
+        if name in words and spec_values[name] == (before, after):
+            changes.append(words[name])
+        else:
+            changes.append(f"{name} {before} → {after}")
+    return changes
 
 
 def value_cycle(view: IncidentView, setting: SettingInfo, variant: str) -> tuple[str, ...]:

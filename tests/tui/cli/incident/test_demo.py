@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
@@ -20,6 +21,16 @@ from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, USAGE, VIOLATION
 from tui.cli.incident.demo import PLAYLIST, build_playlist
 from tui.cli.incident.rehearsal import RehearsalResult, format_rehearsal
+from tui.modes.demo.recordings import find_shipped_pair
+
+
+@pytest.fixture
+def one_shipped_pair(tmp_path_factory, monkeypatch):
+    """Leave every incident but stale-lock-holder without a recording, as a user's own incident is."""
+    folder = tmp_path_factory.mktemp("recordings")
+    for archive in find_shipped_pair("stale-lock-holder"):
+        shutil.copy(archive, folder)
+    monkeypatch.setattr("tui.modes.demo.recordings.FOLDER", folder)
 
 
 def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -35,12 +46,14 @@ def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixtur
 
 def test_playlist_has_the_prompts_and_references(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["demo", "--list", "--only", "stale-lock-holder", "--runs", str(tmp_path)]) == GOOD
-    question, fix, *references = map(str.strip, capsys.readouterr().out.splitlines()[2:])
+    question, fix, *notes = map(str.strip, capsys.readouterr().out.splitlines()[2:])
     assert question == "Ask the audience: How many customers are charged twice? Answer d: all ten"
-    assert fix == "After the broken run, ask: Which change fixes the failure? Answer c: Enable fencing tokens"
-    assert any(line.startswith("See also: ") and "Kleppmann" in line for line in references)
+    assert fix == "After the broken run, ask: Which change fixes the failure? Answer d: Enable fencing tokens"
+    assert any(line.startswith("See also: ") and "Kleppmann" in line for line in notes)
+    assert notes[0].startswith("Not a (Increase the lock TTL): A pause can outlast any TTL.")
 
 
+@pytest.mark.usefixtures("one_shipped_pair")
 def test_playlist_counts_the_incidents_without_any_recording(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -156,6 +169,7 @@ def test_rehearsal_reports_readiness_and_fallbacks(
     ("options", "rehearsed"),
     [([], ["retry-double-charge"]), (["--rehearse"], ["stale-lock-holder", "retry-double-charge"])],
 )
+@pytest.mark.usefixtures("one_shipped_pair")
 def test_failed_rehearsal_exports_nothing(options, rehearsed, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
     monkeypatch.setattr(Acted, "ends", {"retry-double-charge": "VACUOUS"})
@@ -180,6 +194,7 @@ def test_failed_rehearsal_exports_nothing(options, rehearsed, tmp_path, monkeypa
         (["demo.html", "--recorded", "--rehearse"], "cannot be combined with --recorded"),
     ],
 )
+@pytest.mark.usefixtures("one_shipped_pair")
 def test_bad_export_option_fails_before_the_rehearsal(arguments, error, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
     monkeypatch.chdir(tmp_path)
@@ -200,6 +215,7 @@ def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
     assert "15 s wait" in said
 
 
+@pytest.mark.usefixtures("one_shipped_pair")
 def test_recorded_demo_requires_saved_pairs(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

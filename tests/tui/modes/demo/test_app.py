@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.catalog import load_incident
+from scenarios.spec.questions import build_questions, letter_of
 from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp
@@ -98,7 +100,18 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path, monkeypatch: p
         await painted(pilot)
         harm = next(sentence.text for sentence in card.demo.captions if sentence.trigger == "verdict:FAIL")
         assert harm.format(number=20) in " ".join(text_of(app, "narrator").split())
-        await pilot.press("n", "n")
+
+        broken = app.store.mode_view(IncidentView).runs["broken"].outcome
+        fixes = build_questions(card).fixes
+        position = [fix.settings for fix in fixes].index(("key=user+amount+recipient",))
+        await pilot.press("n", letter_of(position), "r")
+        await until(lambda _: any(run.is_over for run in app.store.ui.mode_state(DemoState).trial.runs.values()))
+        await painted(pilot)
+        assert "✖ 40 of 45 payments made" in text_of(app, "stage")
+        assert " ".join(text_of(app, "narrator").split()) == fixes[position].explanation
+        assert app.store.mode_view(IncidentView).runs["broken"].outcome == broken
+
+        await pilot.press("n")
         await until(lambda known: known.runs["canonical"].outcome)
         await pilot.press("n")
         await painted(pilot)
@@ -146,5 +159,31 @@ async def test_speaker_steps_through_a_recorded_run_in_both_directions(tmp_path)
         for number in range(3, 7):
             await press("full_stop", f"{number} of 7")
         assert await press("full_stop", "7 of 7") == whole
+        assert not app.errors
+    await app.context.controller_for_class(IncidentsMode).runs.close()
+
+
+async def test_early_lesson_finishes_both_recorded_runs(tmp_path, monkeypatch):
+    # With its clock stopped, a recording can reach its end only by skipping there.
+    monkeypatch.setattr("tui.modes.demo.playback.time", SimpleNamespace(monotonic=lambda: 0.0))
+    state = DemoState(("stale-lock-holder",), recorded_only=True)
+    options = DashboardOptions(
+        [IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller_for_class(DemoMode).enter()
+    )
+    app = FaultlineApp(IdleSession(), EMPTY, ui_state(state, screen="demo", has_lab=False), dashboard_options=options)
+    changed = asyncio.Event()
+    app.store.listen(changed.set)
+
+    async def until(is_met):
+        while not is_met(app.store.mode_view(IncidentView)):
+            changed.clear()
+            await changed.wait()
+
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(lambda view: view.runs)
+        await pilot.press("n", "n", "n", "n")
+        await until(lambda view: view.comparable_outcomes)
+        await painted(pilot)
+        assert "✖ 10 customers charged twice" in text_of(app, "stage")
         assert not app.errors
     await app.context.controller_for_class(IncidentsMode).runs.close()

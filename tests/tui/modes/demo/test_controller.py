@@ -22,6 +22,7 @@ from tui.modes.demo.recordings import find_shipped_pair
 from tui.modes.demo.state import DemoState
 from tui.modes.demo.watchdog import LIVE_RUN_MAX_S, START_TIMEOUT_S
 from tui.modes.incidents.mode import IncidentsMode
+from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import IncidentView
 from tui.shell.keyboard import Keyboard
 from tui.shell.store import Store
@@ -43,6 +44,9 @@ class FakePlayback:
     def start_variant(self, side: str) -> None:
         pass
 
+    def finish(self) -> None:
+        pass
+
     def stop(self) -> None:
         pass
 
@@ -53,6 +57,24 @@ class FakePlayback:
         self._log.append(f"show {' '.join(map(str, pair))}{f', {presented[0]} is told' if presented else ''}")
 
 
+class FakeTrialRuns(IncidentRuns):
+    """Logs what a trial is asked to do, and starts no process."""
+
+    def __init__(self, on_change, log):
+        super().__init__(Path(), on_change, lambda _text, _bad: None, RunDefaults())
+        self._log = log
+
+    async def run(self, slug, variants, **options):
+        self._log.append(self.view.overrides)
+
+    def set_frozen(self, *, frozen):
+        self._log.append(f"frozen: {frozen}")
+
+    async def close(self):
+        self._log.append("closed")
+        self.publish(self.view)  # as a real run does while it shuts down
+
+
 class Stage:
     """A test harness for the demo's keys, with fake runs that last until they are stopped."""
 
@@ -61,6 +83,7 @@ class Stage:
         self.asked: list[str] = []
         self.said: list[str] = []
         self.opened: list[str] = []
+        self.trial_log: list[object] = []
         self.left = 0
         self._tasks: list[asyncio.Task[None]] = []
         self._over = asyncio.Event()
@@ -94,6 +117,10 @@ class Stage:
         self.asked.append("set up" if for_demo else "run")
         self._over.clear()
         await self._over.wait()
+
+    def create_sibling(self, on_change):
+        self.trial_runs = FakeTrialRuns(on_change, self.trial_log)
+        return self.trial_runs
 
     async def find_stored_pair(self, slug: str) -> tuple[Path, ...]:
         if not self.kept:
@@ -158,13 +185,60 @@ async def test_next_step_key_advances_through_the_demo() -> None:
     stage.close()
 
 
-async def test_answer_letters_have_no_effect() -> None:
+async def test_answer_letters_change_no_step_and_start_no_run() -> None:
     stage = await entered()
     for step in ("question", "broken", "remedies"):
         before = [*stage.asked]
         demo = await stage.press(*(letter_of(place) for place in range(4)))
         assert (demo.step, stage.asked) == (step, before)
         await stage.press("n")
+    stage.close()
+
+
+async def at_fixes() -> Stage:
+    stage = await entered()
+    stage.store.set_mode_view(incidents_at())
+    await stage.press("n", "n")
+    return stage
+
+
+async def test_letters_choose_among_the_fixes_of_one_incident() -> None:
+    stage = await at_fixes()
+    assert (await stage.press("r", "a", "b", "a")).chosen_fixes == (1, 0)
+    stage.keyboard.run_action("choose-fix")  # a click on the footer names no letter
+    assert stage.said == ["first choose a fix by its letter", "press the letter of a fix: a, b, c, d"]
+    assert (await stage.press("d", "r")).step == "canonical"
+    assert (await stage.press("N", "a")).chosen_fixes == ()
+    assert stage.trial_log == []
+    stage.close()
+
+
+@pytest.mark.parametrize(
+    ("key", "step"), [("p", "remedies"), ("b", "remedies"), ("V", "remedies"), ("n", "canonical"), ("N", "question")]
+)
+async def test_trial_ends_when_it_leaves_the_screen(key: str, step: str) -> None:
+    stage = await at_fixes()
+    assert (await stage.press("a", "r")).trial is not None
+    demo = await stage.press(key)
+    assert (demo.step, demo.trial) == (step, None)
+    assert stage.trial_log == [{"broken": {"ttl_ms": "2000"}}, "closed"]
+    stage.close()
+
+
+async def test_trial_can_be_frozen() -> None:
+    stage = await at_fixes()
+    await stage.press("a", "r")
+    stage.trial_runs.publish(incidents_at(0.5, ("broken",)))
+    await stage.press("space", "space")
+    assert stage.trial_log[1:] == ["frozen: True", "frozen: False"]
+    stage.close()
+
+
+async def test_recorded_demo_starts_no_trial() -> None:
+    stage = await at_fixes()
+    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.mode_state(DemoState), recorded_only=True))
+    assert (await stage.press("a", "r")).trial is None
+    assert stage.said == ["a wrong fix runs live: start the demo without --recorded"]
     stage.close()
 
 

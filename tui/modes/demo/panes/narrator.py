@@ -22,6 +22,7 @@ from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
 # V is not offered: if the incident has a recording, the demo switches to it without being asked.
 RETRY_HINT = "Press A to run it again."
+_TRIAL_RETRY_HINT = "Press r to run it again."
 _LINES_MAX = 2
 _SENTENCE_END = re.compile(r"(?<=\.) ")
 
@@ -49,7 +50,7 @@ def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
             run = view.runs.get(BROKEN)
             return _describe_run(view, BROKEN) if run is not None and run.lost_reason else ("", "")
         case "remedies":
-            return "", ""
+            return _describe_trial(demo)
         case "lesson":
             return _compare_results(view)
         case _ if demo.moment is not None:
@@ -98,6 +99,24 @@ def _describe_run(view: IncidentView, variant: str) -> Sentence:
     return f"The {variant_name(variant)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
 
 
+def _describe_trial(demo: DemoState) -> Sentence:
+    """Explain why the wrong fix on stage fails, unless its run has not confirmed that.
+
+    The spec's captions are not used, because they were written for the settings of the broken and fixed variants.
+    """
+    if demo.trial is None or (fix := demo.find_chosen_fix(demo.trial)) is None:
+        return "", ""
+    run = demo.trial.runs.get(BROKEN)
+    if run is None or not run.is_over:
+        return f"Expected: {fix.explanation}", "text"
+    if run.outcome is None:
+        return f"The run ended without a verdict: {run.lost_reason}. {_TRIAL_RETRY_HINT}", "warn"
+    is_rule_violated = not fix.rule or fix.rule in run.outcome.violations.by_rule
+    if run.outcome.verdict == "FAIL" and is_rule_violated:
+        return fix.explanation, "title"
+    return f"This run did not show the expected failure ({run.outcome.verdict}). {_TRIAL_RETRY_HINT}", "warn"
+
+
 def _compare_results(view: IncidentView) -> Sentence:
     """Compare the two results, or else report the run that is unfinished or inconclusive."""
     if view.comparable_outcomes is not None and [outcome.verdict for outcome in view.comparable_outcomes] == [
@@ -118,4 +137,4 @@ def _describe_fix(view: IncidentView) -> str:
     answers = view.incident.questions.fixes if view.incident else ()
     sentences = [f"The fix ({letter_of(i)}): {each.text.rstrip('.')}." for i, each in enumerate(answers) if each.right]
     changes = describe_changes(view)
-    return " ".join([*sentences[:1], f"Changed: {', '.join(changes)}." if changes else ""]).strip()
+    return " ".join([*sentences[:1], f"Changed: {'; '.join(changes)}." if changes else ""]).strip()

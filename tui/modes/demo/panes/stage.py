@@ -21,6 +21,8 @@ from tui.widgets.drawing.spans import fit, pack_into_lines, width_of, wrap_to_ro
 
 MARGIN_WIDTH = 3  # cells
 TEXT_WIDTH_MAX = 90  # longer lines are hard to read from a distance
+_EXPLANATION_HEIGHT = 2  # what a built-in explanation needs at 80 columns
+_EXPLANATION_LINES_MAX = 5
 _CHANGED_LABEL = " Changed: "
 _LESSON_LINES_MAX = 6
 _LESSON_STYLE = "title+tinted"
@@ -75,7 +77,14 @@ def _render_run_step(view: IncidentView, incident: IncidentDetails, ui: UiState,
 
 
 def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
-    """Lay out the root cause and the candidate fixes."""
+    """Lay out the root cause and the candidate fixes, or draw the trial of one of them."""
+    state = ui.mode_state(DemoState)
+    if state.trial is not None:
+        position = state.chosen_fixes[-1]
+        label = f" Trying {letter_of(position)}: "
+        tried = wrap_to_rows(incident.questions.fixes[position].text, width, "warn", label, lines_max=2)
+        picture = render_picture(state.trial, BROKEN, ui, width, height - len(tried), state.moment)
+        return _put_above(picture, tried, height)
     causes = _render_correct_answers(incident.questions.causes, width)
     cause_lines = [_render_line("Root cause:", "dim"), *causes] if causes else []
     if incident.questions.outcome_question:
@@ -85,7 +94,41 @@ def _render_fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiStat
             *_render_correct_cause(incident, width),
         ]
     question = [_render_line(FIX_QUESTION, "title")]
-    return _with_blank_lines([cause_lines, question, *_render_answers(incident.questions.fixes, width)], height)
+    fixes = incident.questions.fixes
+    answers = _render_answers(fixes, width)
+    for position in state.chosen_fixes:
+        answers[position] = _render_marked_fix(fixes[position], position, width)
+    explanation: Lines = []
+    if chosen := state.find_chosen_fix(view):
+        explanation = _render_explanation(view, chosen, width)
+        answers[state.chosen_fixes[-1]] += explanation
+    # Rows are reserved for the explanation, so that the spacing does not change when it appears.
+    reserved_height = max(0, _EXPLANATION_HEIGHT - len(explanation))
+    parts = [cause_lines, question, *answers]
+    if explanation and sum(map(len, parts)) > height:
+        parts.remove(cause_lines)
+    return _with_blank_lines(parts, height - reserved_height)
+
+
+def render_explained_fixes(view: IncidentView, ui: UiState, width: int, height: int) -> Lines:
+    """Lay out every candidate fix with its explanation, for a reader who has no presenter to ask."""
+    assert view.incident is not None
+    parts = []
+    for position, fix in enumerate(view.incident.questions.fixes):
+        parts.append(_render_marked_fix(fix, position, width) + _render_explanation(view, fix, width))
+    return fit(_with_blank_lines(parts, height), width, height, ascii=ui.ascii)
+
+
+def _render_marked_fix(fix: Answer, position: int, width: int) -> Lines:
+    mark, style = ("✓", "good") if fix.right else ("✖", "bad")
+    return _render_paragraph(fix.text, style, width, f"{letter_of(position)} {mark} ", style)
+
+
+def _render_explanation(view: IncidentView, fix: Answer, width: int) -> Lines:
+    text = fix.explanation
+    if fix.right:
+        text = f"In the fixed run: {'; '.join(describe_changes(view))}."
+    return _render_paragraph(text, "title", width, prefix="    ", lines_max=_EXPLANATION_LINES_MAX)
 
 
 def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
@@ -126,11 +169,10 @@ def _render_question_texts(incident: IncidentDetails, width: int) -> list[Lines]
 
 def _render_changed_settings(view: IncidentView, width: int) -> Lines:
     """List every setting that differs between the two runs, including any that the correct fix does not mention."""
-    lines = pack_into_lines(describe_changes(view), width - len(_CHANGED_LABEL), " · ")
-    return [
-        ((_CHANGED_LABEL if not i else " " * len(_CHANGED_LABEL), "dim"), (line, "text"))
-        for i, line in enumerate(lines)
-    ]
+    changes = describe_changes(view)
+    if not changes:
+        return []
+    return wrap_to_rows("; ".join(changes), width, "text", _CHANGED_LABEL, lines_max=len(changes) + 1)
 
 
 def _render_correct_cause(incident: IncidentDetails, width: int) -> Lines:

@@ -43,7 +43,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     steps: list[Span] = [
         (f"{STEP_LABELS[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
     ]
-    recording = "" if current_step == DemoState.STEPS[0] else _replay_label(view)
+    recording = "" if current_step == DemoState.STEPS[0] else _replay_label(state.trial or view)
     if MARGIN_WIDTH + width_of(steps) + len(recording) >= width:  # the recording label takes priority
         steps = [step for step in steps if step[1] == "title"]
     gap = max(0, width - MARGIN_WIDTH - width_of(steps) - len(recording) - 1)
@@ -94,7 +94,13 @@ def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
         return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
     if demo.step == DemoState.STEPS[-1] and demo.agenda_index + 1 == len(demo.slugs):
         return ((" this is the last incident: press q to quit", "dim"),)
-    return ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _describe_readiness(view, demo))
+    if demo.trial is not None:
+        return ((" p returns to the fixes", "dim"), _describe_run_progress(demo.trial, BROKEN))
+    status = ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _describe_readiness(view, demo))
+    fix = demo.find_chosen_fix(view)
+    if fix is not None and fix.settings and not demo.recorded_only:
+        return ((" press r to watch it fail", "key"), (" ·", "dim"), *status)
+    return status
 
 
 def _describe_readiness(view: IncidentView, demo: DemoState) -> Span:

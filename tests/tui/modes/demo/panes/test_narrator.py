@@ -14,7 +14,7 @@ from tui.modes.demo.state import DemoState
     [
         ("question", ""),
         ("remedies", ""),
-        ("lesson", "The fix (c): Enable fencing tokens. Changed: fencing off → on, lock redis → raft."),
+        ("lesson", "The fix (d): Enable fencing tokens. Changed: payments rejects stale tokens; the lock is in Raft."),
     ],
 )
 def test_narrator_has_no_prompts_and_names_the_fix_only_in_the_lesson(step, sentence):

@@ -152,14 +152,70 @@ def test_every_incident_fits_a_small_terminal(slug: str) -> None:
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(card: IncidentSpec, size: tuple[int, int]) -> None:
     broken, fixed = card.variant_settings("broken"), card.variant_settings("canonical")
-    changed = [(name, broken[name], fixed[name]) for name in broken if broken[name] != fixed[name]]
+    changed = [card.demo.changes[name] for name in broken if broken[name] != fixed[name]]
     assert changed
     not_started = IncidentView(incident=build_incident_details(find_entry(card.slug)))
     run = run_of(card.slug, started([proc.name for proc in card.processes]), 1_000)
     running = replace(not_started, runs={"broken": run, "canonical": replace(run, settings=fixed)})
     for view in (not_started, running):
         text = text_at("canonical", view, size=size, slugs=(card.slug,)).partition("Changed:")[2]
-        assert re.findall(r"(\S+) (\S+) → (\S+)", text)[: len(changed) + 1] == changed
+        assert " ".join(text.split()) == "; ".join(changed)
+        assert len(text.splitlines()) <= 2, "the picture needs the other rows"
+
+
+def test_change_is_given_by_its_values_if_the_spec_has_no_words_for_them():
+    view = MOMENTS["over"]
+    assert "Changed: fencing off → on; lock redis → raft" in text_at("canonical", _without_words(view))
+    run = view.runs["canonical"]
+    older = replace(view, runs={**view.runs, "canonical": replace(run, settings=run.settings | {"lock": "redlock5"})})
+    assert "stale tokens; lock redis → redlock5" in text_at("canonical", older)
+
+
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
+def test_only_the_chosen_fix_is_explained_and_all_fixes_stay_on_screen(card):
+    view = IncidentView(incident=build_incident_details(find_entry(card.slug)))
+    fixes = view.incident.questions.fixes
+    assert any(fix.settings for fix in fixes)
+    for position, chosen in enumerate(fixes):
+        words = " ".join(text_at("remedies", view, slugs=(card.slug,), chosen_fixes=(position,)).split())
+        assert f"{'✓' if chosen.right else '✖'} {chosen.text}" in words
+        assert all(fix.text in words for fix in fixes)
+        for fix in card.demo.wrong_fixes:
+            assert (fix.why_not in words) == (fix.text == chosen.text)
+
+
+def _with_result(view, verdict, by_rule):
+    run = view.runs["broken"]
+    violations = replace(run.outcome.violations, count=sum(by_rule.values()), by_rule=by_rule)
+    outcome = replace(run.outcome, verdict=verdict, violations=violations)
+    return replace(view, runs={"broken": replace(run, outcome=outcome)})
+
+
+@pytest.mark.parametrize(
+    ("verdict", "by_rule", "sentence"),
+    [
+        ("FAIL", {"duplicate_charge": 10}, "A pause can outlast any TTL."),
+        ("FAIL", {"strange_charge": 1}, "This run did not show the expected failure (FAIL)."),
+        ("VACUOUS", {"duplicate_charge": 1}, "This run did not show the expected failure (VACUOUS)."),
+        ("PASS", {}, "This run did not show the expected failure (PASS)."),
+    ],
+)
+def test_trial_is_explained_only_if_it_fails_as_claimed(verdict, by_rule, sentence):
+    trial = _with_result(MOMENTS["over"], verdict, by_rule)
+    text = text_at("remedies", MOMENTS["over"], "stage_sentence", chosen_fixes=(0,), trial=trial)
+    assert text.strip().startswith(sentence)
+
+
+def test_banner_names_another_rule_that_failed_the_run():
+    view = _with_result(MOMENTS["over"], "FAIL", {"refused": 1, "strange_charge": 3})
+    assert "✖ 3 × unexpected charge" in text_at("broken", view).splitlines()[0]
+
+
+def test_banner_names_the_rule_that_held_if_no_total_was_published():
+    run = run_of("hll-bad-merge", started(["merger"]), 1_000)
+    passed = replace(run, outcome=MOMENTS["over"].runs["canonical"].outcome)
+    view = IncidentView(incident=build_incident_details(find_entry("hll-bad-merge")), runs={"broken": passed})
+    assert "✓ no wrong total" in text_at("broken", view, slugs=(view.slug,)).splitlines()[0]
 
 
 def test_run_without_scripted_narration_describes_its_fault() -> None:
