@@ -31,7 +31,7 @@ from tui.widgets.themes import ThemeStyles
 
 FRAMES_PER_S: Final = 20
 # A cell is a whole number of device pixels. These sizes fill windows of 1280x720 and 390x664.
-_SIZES: Final = {"wide": (104, 23), "upright": (60, 26)}
+SIZES: Final = {"wide": (104, 23), "upright": (60, 26)}
 # Each module follows those that it imports. They share one scope in the page, so their top-level names must differ.
 _SCRIPTS: Final = ("static/glyphs.js", "static/selection.js", "static/screen.js", "player/player.js")
 _STYLESHEETS: Final = ("static/screen.css", "player/player.css")
@@ -104,7 +104,7 @@ def _render_transcript(slides: Sequence[Slide], styles: ThemeStyles) -> Iterator
         if slide.heading:
             yield f"<h2>{_escape(slide.heading)}</h2>"
         yield f'<article data-rate="{slide.frames_per_s}" data-last="{len(slide.pictures) - 1}"'
-        for layout, size in _SIZES.items():
+        for layout, size in SIZES.items():
             yield f' data-{layout}="{_encode_frames(slide.pictures, size, styles)}"'
         # With JavaScript, a link to a step opens the player instead of scrolling to the transcript.
         yield f'><noscript><span id="step-{number}"></span></noscript>'

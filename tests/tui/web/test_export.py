@@ -238,9 +238,14 @@ async def test_playlist_goes_from_the_question_to_the_lesson(playlist_url, brows
     await advance_to("Which change fixes the failure?")
     assert await page.text_content("#caption") == ""
     await advance_to("Enable fencing tokens")
-    await advance_to("A lock with a TTL can expire")
+    await wait_for_text(page, "A pause can outlast any TTL")
+    await advance_to("Root cause")
     await wait_for_text(page, "charge again")
+    await advance_to("A lock with a TTL can expire")
     await wait_for_text(page, "charge refused")
+    is_phone = width < height
+    assert ("charge again" not in await page.text_content("#rows")) == is_phone
+    assert (await page.locator("#steps").bounding_box())["width"] > 300  # room for the name of a step
     assert await page.locator("#steps optgroup").count() == 2
     steps = await page.evaluate(MEASURE_STEPS)
     assert all(step["caption"]["bottom"] <= step["controls"]["top"] for step in steps)

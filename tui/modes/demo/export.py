@@ -7,20 +7,22 @@ from functools import partial
 from itertools import groupby
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from scenarios.catalog import find_entry, load_incident
-from scenarios.spec.questions import FIX_QUESTION, describe_right_answer
+from scenarios.spec.questions import FIX_QUESTION, describe_right_answer, describe_wrong_answers
 from scenarios.watch.demo import current_caption, due_captions
 from scenarios.watch.description import load_updates
 from scenarios.watch.picture.builder import build_picture
 from scenarios.watch.picture.moments import list_moments
 from scenarios.watch.run_view import RunView
-from tui.browser.slides import Slide, build_page
+from tui.browser.slides import SIZES, Picture, Slide, build_page
 from tui.modes.demo.panes import stage
 from tui.modes.demo.recordings import open_run_dir
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.loading import build_incident_details
-from tui.modes.incidents.panes.picture import SIDE_BY_SIDE_WIDTH_MIN, prepare_scene, render_comparison
+from tui.modes.incidents.panes.picture import render_comparison
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
 from tui.state import Row, UiState
@@ -29,7 +31,9 @@ from tui.widgets.themes import ThemeStyles
 
 _STEPS_PER_S = 1  # leaves time to read a step's label
 _FULL_WIDTH = 80  # every picture fits this width, which a phone scales down
-_PHONE_ACTORS_MAX = 4  # more cards are clipped at a phone's own width
+_PHONE_WIDTH, _PHONE_HEIGHT = SIZES["upright"]
+_WIDTH_STEP = 5  # a smaller step changes a phone's font by less than a pixel
+_COMPARISON_WIDTH = 120  # the lessons are designed for a terminal of this width
 _DEFAULT_CAPTIONS = {BROKEN: "The broken run.", FIXED: "The same scenario, with the fix applied."}
 
 
@@ -52,14 +56,23 @@ def _list_slides(slug: str, pair: tuple[Path, Path], ui: UiState) -> Iterator[Sl
     yield Slide(
         [partial(_render_stage, view, ui, "question", None)], "", question, heading, [describe_right_answer(answers)]
     )
-    yield from _list_run_slides(view, incident, BROKEN, moments[BROKEN], ui)
-    # The player withholds an answer until the last frame, so there must be two.
+    broken = list(_list_run_slides(view, incident, BROKEN, moments[BROKEN], ui))
+    yield from broken
+    # The player withholds an answer until the last frame.
     yield Slide(
-        [partial(_render_stage, view, ui, "remedies", None)] * 2, describe_right_answer(questions.fixes), FIX_QUESTION
+        [partial(_render_stage, view, ui, "remedies", None), partial(stage.render_explained_fixes, view, ui)],
+        describe_right_answer(questions.fixes),
+        FIX_QUESTION,
+        details=describe_wrong_answers(questions.fixes),
     )
-    yield from _list_run_slides(view, incident, FIXED, moments[FIXED], ui)
+    fixed = list(_list_run_slides(view, incident, FIXED, moments[FIXED], ui))
+    yield from fixed
     references = [f"See also: {reference}" for reference in incident.references]
-    yield Slide([partial(_render_lesson, view, ui)], incident.lesson or incident.title, details=references)
+    # The lesson has a slide for each run, because a phone has room for only one.
+    cause = next((answer.text for answer in questions.causes if answer.right), incident.title)
+    yield Slide([partial(_render_lesson, view, ui, broken[-1].pictures[-1])], f"Root cause: {cause}")
+    lesson = f"Lesson: {incident.lesson or incident.title}"
+    yield Slide([partial(_render_lesson, view, ui, fixed[-1].pictures[-1])], lesson, details=references)
 
 
 def _load_moments(slug: str, path: Path, preferred_subject: str = "") -> list[RunView]:
@@ -72,22 +85,35 @@ def _list_run_slides(
 ) -> Iterator[Slide]:
     """Yield a slide for each caption, so that the reader sets the pace."""
     demo = incident.demo
+    width_min = _measure_run_width(view, ui, variant, moments)
     for _, group in groupby(moments, key=lambda moment: demo and due_captions(moment, demo)[-1:]):
         shown = list(group)
         caption = current_caption(shown[-1], demo, incident.violation_rule, is_still=True) if demo else ""
-        pictures = [partial(_render_stage, view, ui, variant, moment) for moment in shown]
+        pictures = [partial(_render_stage, view, ui, variant, moment, width_min=width_min) for moment in shown]
         yield Slide(pictures, caption or _DEFAULT_CAPTIONS[variant], frames_per_s=_STEPS_PER_S)
 
 
+def _measure_run_width(view: IncidentView, ui: UiState, variant: str, moments: Sequence[RunView]) -> int:
+    """Return the narrowest width that clips no more labels than any other. A phone scales a wider picture down."""
+
+    def count_clipped(width: int) -> int:
+        rows = []
+        for moment in (moments[0], moments[-1]):
+            rows += _render_stage(view, replace(ui, ascii=False), variant, moment, width, _PHONE_HEIGHT)
+        return sum(text.count("…") for row in rows for text, _ in row)
+
+    return min(range(_PHONE_WIDTH, _FULL_WIDTH + 1, _WIDTH_STEP), key=count_clipped)
+
+
 def _render_stage(
-    view: IncidentView, ui: UiState, step: str, moment: RunView | None, width: int, height: int
+    view: IncidentView, ui: UiState, step: str, moment: RunView | None, width: int, height: int, *, width_min: int = 0
 ) -> list[Row]:
-    scene = prepare_scene(view, step) if moment else None
-    if scene and len(scene.picture.sequence.actors) > _PHONE_ACTORS_MAX:
-        width = max(width, _FULL_WIDTH)
-    return stage.rows(view, ui.with_mode_state(DemoState((view.slug,), step=step, moment=moment)), width, height)
+    state = DemoState((view.slug,), step=step, moment=moment)
+    return stage.rows(view, ui.with_mode_state(state), max(width, width_min), height)
 
 
-def _render_lesson(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Put the runs side by side in a wide window, and one above the other on a phone."""
-    return render_comparison(view, ui, SIDE_BY_SIDE_WIDTH_MIN if width > _FULL_WIDTH else _FULL_WIDTH, height)
+def _render_lesson(view: IncidentView, ui: UiState, single_run: Picture, width: int, height: int) -> list[Row]:
+    """Compare the runs in a wide window. On a phone, draw only `single_run`."""
+    if width == _PHONE_WIDTH:
+        return single_run(width, height)
+    return render_comparison(view, ui, _COMPARISON_WIDTH, height)
