@@ -10,19 +10,19 @@ from functools import cache
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
 
-from scenarios.catalog import find_entry, load_incident
-from scenarios.verdict.verdicts import last_good_pair
+from scenarios.catalog import find_entry, load_incident, load_specs
+from scenarios.verdict.verdicts import VERDICT_FILE, last_good_pair
 from scenarios.watch.description import load_updates
 from scenarios.watch.playback import Playback
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
-from tui.cli.incident.demo import PLAYLIST
 from tui.modes.demo.recordings import FOLDER, find_shipped_pair, open_run_dir
 from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
 
 MOMENTS_PER_SECOND = 2
+SLUGS = [spec.slug for spec in load_specs()]
 
 
 def shipped_run(slug, variant):
@@ -53,13 +53,14 @@ def views_of(slug, variant):
 def _store(run_dir):
     with ZipFile(FOLDER / f"{run_dir.name}.zip", "w", ZIP_DEFLATED, compresslevel=9) as archive:
         for path in sorted(run_dir.rglob("*.json*")):
-            # The verdict holds the run's absolute path.
-            content = path.read_bytes().replace(bytes(run_dir), run_dir.name.encode())
+            content = path.read_bytes()
+            if path.name == VERDICT_FILE:  # it is not a record, and holds the run's absolute path
+                content = content.replace(bytes(run_dir), run_dir.name.encode())
             archive.writestr(str(path.relative_to(run_dir)), content)
 
 
 if __name__ == "__main__":
-    for name in sys.argv[2:] or PLAYLIST:
+    for name in sys.argv[2:] or SLUGS:
         pair = last_good_pair(Path(sys.argv[1]).resolve(), name) or sys.exit(f"no usable runs of {name}")
         for old in find_shipped_pair(name) or ():
             old.unlink()

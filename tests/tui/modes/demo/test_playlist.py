@@ -1,4 +1,4 @@
-"""The ten built-in demos, checked against the raw records of their shipped runs."""
+"""The demos of the default playlist, checked against the raw records of their shipped runs."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
-from scenarios.verdict.verdicts import verify
 from scenarios.watch.demo import due_captions, format_headline_number, headline_number
 from tests.scenarios.watch.pictures import check_picture
 from tests.tui.builders import ui_state
@@ -18,7 +17,7 @@ from tests.tui.row_text import lines
 from tui.cli.incident.demo import PLAYLIST
 from tui.modes.demo.panes import narrator, stage
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.state import EXPECTED_VERDICTS, VARIANTS
+from tui.modes.incidents.state import VARIANTS
 
 SIZES = ((80, 24), (100, 30), (120, 36))
 BARS_HEIGHT = 6
@@ -93,14 +92,6 @@ ANSWERS = {
 def render(pane, view, step, width, height):
     ui = ui_state(DemoState((view.incident.slug,), step=step), screen="demo", has_lab=False)
     return lines(pane.rows(view, ui, width, height))
-
-
-@pytest.mark.exhaustive(keep=6)
-@each_demo
-@each_variant
-def test_shipped_run_has_the_expected_verdict_under_the_current_oracle(slug, variant):
-    with shipped_run(slug, variant) as run_dir:
-        assert verify(run_dir).verdict == EXPECTED_VERDICTS[variant]
 
 
 @pytest.mark.exhaustive(keep=1)

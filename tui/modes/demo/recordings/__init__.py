@@ -1,7 +1,7 @@
-"""The recordings that ship with faultline, so that the demo's playlist has a fallback without a rehearsal.
+"""The recordings that ship with faultline, so that every built-in incident has a fallback without a rehearsal.
 
 Each ZIP file in this folder holds the directory of one real run, and is named after it. To replace the files, run
-`python -m tests.tui.modes.demo.shipped_runs RUNS_DIR` after `faultline demo --rehearse`.
+`python -m tests.tui.modes.demo.shipped_runs RUNS_DIR SLUG` after `faultline demo SLUG --rehearse`.
 """
 
 from __future__ import annotations
