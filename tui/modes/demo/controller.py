@@ -175,7 +175,7 @@ class DemoController(Controller):
         elif self._state.recorded_only:
             self._dashboard.show_toast("a wrong fix runs live: start the demo without --recorded")
         else:
-            self._trials.start(fix.settings)
+            self._trials.start(fix)
 
     # ---- agenda -----------------------------------------------------------------------------------------------------
 

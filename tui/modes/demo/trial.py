@@ -6,10 +6,11 @@ A *trial* is a live run of the broken variant with the settings of a wrong fix. 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 from msgspec.structs import replace
 
+from scenarios.spec.demo import HeadlineNumber
+from scenarios.spec.questions import Answer
+from scenarios.spec.view import rule_display_name
 from tui.modes.demo.runs import DemoRuns
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.runs import IncidentRuns
@@ -33,19 +34,19 @@ class TrialRunner:
     def _state(self) -> DemoState:
         return self._store.ui.mode_state(DemoState)
 
-    def start(self, settings: Sequence[str]) -> None:
-        """Replace any earlier trial with one that has these `NAME=VALUE` settings."""
+    def start(self, fix: Answer) -> None:
+        """Replace any earlier trial with one of `fix`."""
         self.stop()
 
         def show(view: IncidentView) -> None:
             if runs is self._runs:  # a stopped trial still reports its shutdown
-                self._store.dispatch(r.StateChanged(replace(self._state, trial=view)))
+                self._store.dispatch(r.StateChanged(replace(self._state, trial=with_claimed_rule(view, fix.rule))))
 
         runs = self._demo_runs.create_sibling(show)
         self._runs = runs
         runs.select(self._state.slug)
         # The settings are applied together, because one of them alone may conflict with the broken variant.
-        overrides = dict(setting.split("=", 1) for setting in settings)
+        overrides = dict(setting.split("=", 1) for setting in fix.settings)
         runs.publish(replace(runs.view, overrides={BROKEN: overrides}))
         runs.start_workload(BROKEN)
         self._dashboard.run_in_background(runs.run(self._state.slug, (BROKEN,), for_demo=True), "trial")
@@ -68,3 +69,19 @@ class TrialRunner:
         self._runs = None
         if runs is not None:
             await runs.close()
+
+
+def with_claimed_rule(view: IncidentView, rule: str) -> IncidentView:
+    """Make a finished trial's top row count the violations of `rule`, if its fix has introduced that failure.
+
+    Marking events before sending them loses five, for example. The usual number would count one remaining duplicate.
+    """
+    incident = view.incident
+    if incident is None or incident.demo is None or rule == incident.violation_rule:
+        return view
+    run = view.runs.get(BROKEN)
+    if run is None or run.outcome is None or rule not in run.outcome.violations.by_rule:
+        return view
+    number = HeadlineNumber(title=f"× {rule_display_name(run.view_spec, rule)}", rule=rule)
+    demo = replace(incident.demo, headline_number=number)
+    return replace(view, incident=replace(incident, demo=demo))

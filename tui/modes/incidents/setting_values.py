@@ -50,13 +50,15 @@ def describe_changes(view: IncidentView) -> list[str]:
     if view.incident is not None and view.incident.demo is not None:
         words = view.incident.demo.changes
     spec_values = {setting.name: (setting.broken_value, setting.fixed_value) for setting in view.settings}
+    differing = differing_values(view)
     changes = []
-    for name, (before, after) in differing_values(view).items():
+    for name, text in words.items():  # in the author's order, which puts the main change first
         # A rehearsal of an older spec can have other values than those that the words describe.
-        if name in words and spec_values[name] == (before, after):
-            changes.append(words[name])
-        else:
-            changes.append(f"{name} {before} → {after}")
+        if differing.get(name) == spec_values[name]:
+            changes.append(text)
+            del differing[name]
+    for name, (before, after) in differing.items():
+        changes.append(f"{name} {before} → {after}")
     return changes
 
 

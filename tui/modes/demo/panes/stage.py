@@ -128,7 +128,7 @@ def _render_explanation(view: IncidentView, fix: Answer, width: int) -> Lines:
     text = fix.explanation
     if fix.right:
         text = f"In the fixed run: {'; '.join(describe_changes(view))}."
-    return _render_paragraph(text, "title", width, prefix="    ", lines_max=_EXPLANATION_LINES_MAX)
+    return _render_paragraph(text, "text", width, prefix="    ", lines_max=_EXPLANATION_LINES_MAX)
 
 
 def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:

@@ -17,6 +17,7 @@ from tui.modes.demo.panes.agenda import render_agenda
 from tui.modes.demo.panes.stage import MARGIN_WIDTH
 from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.demo.state import DemoState
+from tui.modes.demo.trial import with_claimed_rule
 from tui.modes.incidents.loading import build_incident_details
 from tui.modes.incidents.panes.impact import describe_allowed_values, measure_impact
 from tui.modes.incidents.view import IncidentView
@@ -152,7 +153,7 @@ def test_every_incident_fits_a_small_terminal(slug: str) -> None:
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(card: IncidentSpec, size: tuple[int, int]) -> None:
     broken, fixed = card.variant_settings("broken"), card.variant_settings("canonical")
-    changed = [card.demo.changes[name] for name in broken if broken[name] != fixed[name]]
+    changed = [text for name, text in card.demo.changes.items() if broken[name] != fixed[name]]
     assert changed
     not_started = IncidentView(incident=build_incident_details(find_entry(card.slug)))
     run = run_of(card.slug, started([proc.name for proc in card.processes]), 1_000)
@@ -182,6 +183,10 @@ def test_only_the_chosen_fix_is_explained_and_all_fixes_stay_on_screen(card):
         assert all(fix.text in words for fix in fixes)
         for fix in card.demo.wrong_fixes:
             assert (fix.why_not in words) == (fix.text == chosen.text)
+        narration = text_at(
+            "remedies", view, "stage_sentence", slugs=(card.slug,), chosen_fixes=(position,), trial=view
+        )
+        assert chosen.explanation in " ".join(narration.split())
 
 
 def _with_result(view, verdict, by_rule):
@@ -209,6 +214,13 @@ def test_trial_is_explained_only_if_it_fails_as_claimed(verdict, by_rule, senten
 def test_banner_names_another_rule_that_failed_the_run():
     view = _with_result(MOMENTS["over"], "FAIL", {"refused": 1, "strange_charge": 3})
     assert "✖ 3 × unexpected charge" in text_at("broken", view).splitlines()[0]
+
+
+def test_banner_of_a_trial_counts_the_failure_that_its_fix_introduces():
+    view = _with_result(MOMENTS["over"], "FAIL", {"duplicate_charge": 10, "strange_charge": 3})
+    assert "✖ 3 × unexpected charge" in text_at("broken", with_claimed_rule(view, "strange_charge"))
+    for rule in ("duplicate_charge", "not_violated"):
+        assert "✖ 10 customers charged twice" in text_at("broken", with_claimed_rule(view, rule))
 
 
 def test_banner_names_the_rule_that_held_if_no_total_was_published():
