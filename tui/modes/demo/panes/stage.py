@@ -17,7 +17,7 @@ from tui.modes.incidents.setting_values import describe_changes
 from tui.modes.incidents.state import BROKEN, FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, pack_into_lines, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 MARGIN_WIDTH = 3  # cells
 TEXT_WIDTH_MAX = 90  # longer lines are hard to read from a distance
