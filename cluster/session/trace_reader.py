@@ -11,6 +11,8 @@ from cluster.causes.lab.recorded_run import STEPS_MAX, RecordedRun
 from cluster.core.types import MS, Micros
 from cluster.session.rolling_trace import RollingTrace
 from cluster.telemetry.control import TraceBatch
+from cluster.telemetry.events import FreezeChanged
+from cluster.telemetry.freeze import frozen_duration_us
 from cluster.telemetry.view import ClusterView
 
 # On a busy machine, one node's reports can arrive this much later than another's.
@@ -22,6 +24,9 @@ _MERGE_SLICE_US: Final[Micros] = 100 * MS
 class TraceReader:
     """Reads from `lead_s` seconds before the host time `at_us`, up to the host time `until_us`.
 
+    A trace's clock stops during a freeze, so that its durations are those that the nodes measured. The event log's
+    clock does not. The trace's clock is therefore set so that both agree at `at_us`, and up to the nearest freezes.
+
     Attributes:
         run: The trace so far, or None while no reports are stored.
         started_us, merged_us: The host times between which the trace is complete.
@@ -31,13 +36,18 @@ class TraceReader:
         self, rolling_trace: RollingTrace, at_us: Micros, lead_s: int, until_us: Micros, steps_max: int = STEPS_MAX
     ) -> None:
         self._rolling_trace = rolling_trace
-        self._start = (at_us, lead_s)
+        self._at_us = at_us
+        self._lead_s = lead_s
         self._steps_max = steps_max
         self._position = -1  # of the next item to read
         self.until_us = until_us
         self.run: RecordedRun | None = None
         self.started_us: Micros = 0
         self.merged_us: Micros = 0
+
+    def agrees_with_event_log(self, view: ClusterView, at_us: Micros) -> bool:
+        """Return whether the trace and the event log show the same time for the host time `at_us`."""
+        return not frozen_duration_us(view, min(at_us, self._at_us), max(at_us, self._at_us))
 
     async def extend(self, view: ClusterView) -> None:
         """Merge the stored reports and events into the trace. Start a new trace if some of them are gone."""
@@ -55,12 +65,19 @@ class TraceReader:
 
     def _start_trace(self, view: ClusterView) -> bool:
         """Start a new trace, and return True. Return False if no reports are stored yet."""
-        segment = self._rolling_trace.find_segment(*self._start)
+        segment = self._rolling_trace.find_segment(self._at_us, self._lead_s)
         if segment is None:
             return False
-        self.run = create_run(view, self._steps_max)
+        assert view.lab is not None, "a trace is read only after the lab has started"
+        freezes_us = [event.at_us for event in segment.opening if isinstance(event, FreezeChanged)]
+        began_us = min([segment.start_us, *freezes_us])
+        zero_us = view.lab.at_us - frozen_duration_us(view, began_us, self._at_us)
+        self.run = create_run(replace(view, lab=replace(view.lab, at_us=zero_us)), self._steps_max)
         for event in segment.opening:
-            self.run.add_event(event)
+            if event.at_us == view.lab.at_us:  # an initial state, which stays at time 0
+                self.run.add_event(replace(event, at_us=zero_us))
+            else:
+                self.run.add_event(event)
         self._position = segment.position
         self.started_us = self.merged_us = segment.start_us
         return True

@@ -110,3 +110,13 @@ def lab_duration_us(view: ClusterView, since_us: Micros, until_us: Micros) -> Mi
 def lab_age_us(view: ClusterView, since_us: Micros) -> Micros:
     """Return the lab time that has passed since a machine time."""
     return lab_duration_us(view, since_us, view.now_us)
+
+
+def frozen_duration_us(view: ClusterView, since_us: Micros, until_us: Micros) -> Micros:
+    """Return for how long the lab was frozen between two machine times."""
+    total_us = 0
+    for speed in reversed(view.speeds):
+        if not speed.pace:
+            total_us += max(0, until_us - max(since_us, speed.since_us))
+        until_us = min(until_us, speed.since_us)
+    return total_us

@@ -32,7 +32,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.polling_timeline import PollingTimeline
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.target import Destination
-from tui.modes.debugger.view import Branch
+from tui.modes.debugger.view import Branch, DebugView
 
 # An excerpt continues for this long after the moment that it is about.
 _EXCERPT_TAIL_US: Final[Micros] = 2_000 * MS
@@ -89,15 +89,21 @@ class BuiltinLabTimeline(PollingTimeline):
     async def load(self, at_us: Micros, lead_s: int, *, follows: bool) -> None:
         """Show the trace from `lead_s` seconds before the host time `at_us`, as an excerpt unless `follows` is set.
 
-        The timeline stays as it is if it already includes that period.
+        The timeline stays as it is if it already includes that period, and shows the event log's times for it.
         """
         async with self._debugger_lock:
             segment = self._rolling_trace.find_segment(at_us, lead_s)
             is_long_enough = self.is_following or (not follows and at_us < self._reader.until_us)
-            if not (is_long_enough and segment is not None and self._includes(segment.start_us)):
+            is_included = is_long_enough and segment is not None and self._includes(segment.start_us)
+            if not (is_included and self.agrees_with_event_log(at_us)):
                 until_us = END_OF_TIME_US if follows else at_us + _EXCERPT_TAIL_US
                 self._reader = TraceReader(self._rolling_trace, at_us, lead_s, until_us)
+                # Reading can take seconds, in which the previous period would pass for the requested one.
+                self._update_view(description="loading", branches=DebugView().branches)
         await self.refresh()
+
+    def agrees_with_event_log(self, at_us: Micros) -> bool:
+        return self._reader.agrees_with_event_log(self._get_cluster_view(), at_us)
 
     def _includes(self, host_us: Micros) -> bool:
         run = self._debugger.run

@@ -167,6 +167,11 @@ class DebugRun(DebugTarget):
             await self._redraw()
         return result
 
+    def to_trace_time(self, host_us: Micros) -> Micros:
+        run = self._debugger.run
+        assert isinstance(run, LoggedRun), "a simulation has no host times"
+        return run.to_trace_time(host_us)
+
     def find_step(self, host_us: Micros, pattern: str = "") -> int:
         """Return the step of a lab's trace at a time on the host's clock, or the first match of `pattern` from then."""
         run = self._debugger.run

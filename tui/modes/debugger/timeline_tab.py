@@ -36,7 +36,6 @@ from tui.modes.lab.mode import LabMode
 from tui.modes.lab.questions import Question, find_latest_event, timeline_lead_s
 from tui.shell import reducer as r
 from tui.shell.controller import Context
-from tui.widgets.drawing.spans import format_clock
 
 # A read-only client cannot turn tracing on, and waits this long to find out whether it is on.
 READ_ONLY_CLIENT_WAIT_S = 1.0
@@ -132,6 +131,11 @@ class TimelineTab:
             if not question.at_us:
                 return self._run.view.branch.step_count
         return self._run.find_step(at_us, question.topic if question.is_event else "")
+
+    def format_time(self, host_us: Micros) -> str:
+        """Format a host time as the open timeline's time bar does."""
+        assert self._run is not None, "the timeline is open"
+        return f"{self._run.to_trace_time(host_us) / SECOND:.1f} s"
 
     async def _open_excerpt(self, question: Question, at_us: Micros) -> None:
         """Show the part of a running lab's trace that `question` needs. Turn tracing on if it is about the present."""
@@ -240,20 +244,24 @@ class TimelineTab:
         event = find_latest_event(view)
         if event is not None and (event.at_us <= self._shown_event_us or not self.can_answer(event)):
             event = None
-        if timeline.is_following:
+        if timeline.is_following and (event is None or timeline.agrees_with_event_log(event.at_us)):
             await timeline.refresh()
         else:
             timeline.clear_output()
             self._debugger.select_newest_row()
-            lead_s = max(timeline_lead_s(view), lab_age_us(view, event.at_us) // SECOND + event.lead_s if event else 0)
-            await timeline.load(view.now_us, lead_s, follows=True)
-        if event is None or view.lab is None:
+            at_us = view.now_us
+            lead_s = timeline_lead_s(view)
+            if event is not None:
+                at_us = event.at_us
+                lead_s = max(event.lead_s, lead_s - lab_age_us(view, at_us) // SECOND)
+            await timeline.load(at_us, lead_s, follows=True)
+        if event is None:
             return
         await self._wait_for_reports(timeline, lambda: timeline.merged_us > event.at_us)
         if self._store.ui.screen == "timeline" and timeline.is_following:
             self._shown_event_us = event.at_us
             self._debugger.select_step(timeline.find_step(event.at_us, event.topic))
-            when = format_clock(event.at_us, view.lab.at_us)
+            when = self.format_time(event.at_us)
             self._show_notice(f"This happened at {when}. Press w to see {event.text}, or end to follow the lab.")
 
     async def _wait_for_trace(self) -> bool:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.questions import Question, list_notable_questions
@@ -83,24 +82,25 @@ class WhyKey:
         questions = self._questions
         # Read the view now, because a replay keeps playing while its timeline loads.
         view = self._store.view
-        notice = self._build_notice(view)
+        hints = self._describe_next_keys()
 
         async def answer() -> None:
             async with self._answering:
                 if (questions, index) != (self._questions, self._index):
                     return  # the user has moved on
-                step = await self._tab.open_at(questions[index], view)
-                if step is not None and self._store.ui.screen == "timeline":
-                    await self._show_answer(step, f"why {questions[index].topic}".strip(), notice)
+                question = questions[index]
+                step = await self._tab.open_at(question, view)
+                if step is None or self._store.ui.screen != "timeline":
+                    return
+                notice = hints
+                if question.is_event:
+                    notice = f"This happened at {self._tab.format_time(question.at_us)}. {hints}".strip()
+                await self._show_answer(step, f"why {question.topic}".strip(), notice)
 
         self._dashboard.run_in_background(answer(), "timeline")
 
-    def _build_notice(self, view: ClusterView) -> str:
-        """Return the time of the explained event, and the keys that lead on."""
-        question = self._questions[self._index]
+    def _describe_next_keys(self) -> str:
         sentences = []
-        if view.lab and question.is_event:
-            sentences.append(f"This happened at {format_clock(question.at_us, view.lab.at_us)}.")
         if not self._tab.is_tracing:
             sentences.append("Tracing starts now, so earlier events are unknown.")
         if len(self._questions) > 1:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from contextlib import asynccontextmanager
 from itertools import groupby
 
@@ -15,9 +16,10 @@ from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.types import MS, SECOND
 from cluster.session import rolling_trace
+from cluster.session.trace_reader import TraceReader
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
-from cluster.telemetry.events import CheckStatusChanged, RumourLearned, SupervisorTick
+from cluster.telemetry.events import CheckStatusChanged, FreezeChanged, RumourLearned, SupervisorTick
 from cluster.telemetry.fold import fold
 from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
 from cluster.telemetry.replica_events import to_telemetry_event
@@ -67,17 +69,22 @@ def suspicions():
     ]
 
 
-def live_items():
+def live_items(delay_us=0):
     """Return (host time, trace batch or event) for everything that a live lab would send, oldest first."""
-    items = [(event.at_us, event) for event in events(trace())]
+
+    def delay(item):
+        return replace(item, at_us=item.at_us + delay_us)
+
+    items = [(event.at_us, event) for event in map(delay, events(trace()))]
     for turn in trace().turns:
-        at_us = START_US + turn.at_us
-        items.append((at_us, TraceBatch(turn.node, encode_turn_reports([note_of(turn, trace())]))))
+        at_us = START_US + turn.at_us + delay_us
+        tag, _, *fields = note_of(turn, trace())
+        items.append((at_us, TraceBatch(turn.node, encode_turn_reports([(tag, at_us, *fields)]))))
         reports = (report for report in turn.reports if not isinstance(report, GossipUpdate | DetectorUpdate))
         reported = (to_telemetry_event(turn.node, at_us, report) for report in reports)
         items += [(at_us, event) for event in reported if event is not None]
     for lost in trace().losses:
-        report = loss_report(lost, trace())
+        report = delay(loss_report(lost, trace()))
         items.append((report.at_us, TraceBatch(report.sender, encode_turn_reports([report]))))
     return sorted(items, key=lambda item: item[0])
 
@@ -88,6 +95,15 @@ class Lab:
     def __init__(self, app, session, pilot):
         self.app, self.session, self.pilot = app, session, pilot
         self._items = live_items()
+
+    def insert_freeze(self, at_s, for_s):
+        """Freeze the lab at `at_s`, which delays everything after it."""
+        began_us = START_US + at_s * SECOND
+        ended_us = began_us + for_s * SECOND
+        self._items = [item for item in live_items() if item[0] < began_us]
+        self._items.append((began_us, FreezeChanged(began_us, frozen=True)))
+        self._items.append((ended_us, FreezeChanged(ended_us, frozen=False)))
+        self._items += [item for item in live_items(for_s * SECOND) if item[0] >= ended_us]
 
     def play_until(self, seconds, *, is_traced=True):
         until_us = START_US + int(seconds * SECOND)
@@ -327,3 +343,47 @@ async def test_timeline_opens_on_the_last_election_once():
         lab.play_until(16)
         await lab.pilot.press("4")
         await until(lab.pilot, lambda: selected_us() > 15 * SECOND)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("key", "W4")
+@pytest.mark.parametrize("was_following", [False, True])
+async def test_timeline_and_event_log_show_the_same_time_after_a_freeze(key, was_following):
+    logged_us = election_wins(trace())[-1].at_us + 10 * SECOND
+    async with running_lab() as lab:
+        lab.insert_freeze(at_s=13, for_s=10)
+        if was_following:
+            lab.play_until(12.5)
+            await lab.pilot.press("4")
+            await until(lab.pilot, lambda: "This happened" in lab.notice)
+            await lab.pilot.press("1")
+        lab.play_until(25)
+        await lab.pilot.press(key)
+        await until(lab.pilot, lambda: "This happened" in lab.notice)
+        assert lab.notice.startswith(f"This happened at {logged_us / SECOND:.1f} s.")
+        assert selection.selected_time_us(lab.debug_view, lab.app.store.ui) == logged_us
+
+
+@pytest.mark.exhaustive
+async def test_previous_excerpt_is_not_shown_while_the_timeline_loads(monkeypatch):
+    may_read = asyncio.Event()
+    extend = TraceReader.extend
+
+    async def extend_slowly(reader, view):
+        if reader.run is None:
+            await may_read.wait()
+        await extend(reader, view)
+
+    async with running_lab() as lab:
+        lab.play_until(9.5)
+        await lab.why()
+        await lab.pilot.press("escape")
+        lab.play_until(15)
+        monkeypatch.setattr(TraceReader, "extend", extend_slowly)
+        await lab.pilot.press("4")
+        await until(lab.pilot, lambda: not lab.debug_view.branch.rows)
+        await painted(lab.pilot)
+        for bar in ("title", "pulse", "narrator"):
+            assert "loading" in text_of(lab.app, bar)
+        may_read.set()
+        await until(lab.pilot, lambda: "became leader" in lab.notice)

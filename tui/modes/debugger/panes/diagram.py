@@ -62,7 +62,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
     visible = selection.visible_rows(view, ui)
     if not visible:
-        return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(("loading …", "dim"),)], width, height, ascii=ui.ascii)
     selected_index = selection.selected_index(view, ui)
     layout = shown_nodes.lay_out_visible_nodes(
         view, ui, branch, _GUTTER_WIDTH, width, _nodes_involved(branch, visible[selected_index])

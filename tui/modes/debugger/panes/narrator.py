@@ -38,6 +38,7 @@ from cluster.telemetry.turns import SentMessage
 from cluster.text.event_phrases import format_election
 from tui.modes.debugger.panes import labels, selection
 from tui.modes.debugger.panes.diagram import find_late_votes
+from tui.modes.debugger.state import LOADING_NOTICE
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
@@ -54,6 +55,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         text = f"{view.running_command} …{'  esc to cancel' * view.is_cancelable}"
     elif row is not None:
         text = explain_row(view.branch.trace, row)
+    elif selection.debugger_state(ui).is_timeline_tab:
+        text = LOADING_NOTICE
     else:
         text = "Starting the run."
     return fit(

@@ -9,12 +9,16 @@ from functools import lru_cache
 from itertools import dropwhile, pairwise
 from math import ceil
 
+from cluster.core.types import SECOND
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from tui.modes.debugger.panes import lifelines, matches, selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit
 from tui.widgets.log_cells import term_style
+
+# Built-in nodes start sooner. A later first step means that the clock was set to agree with a lab's event log.
+_STARTUP_MAX_US = 2 * SECOND
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -24,6 +28,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     step. The text after the bar gives the time of that step and the length of the run.
     """
     branch = view.branch
+    if view.is_live and not branch.step_count:  # still loading: the bar would show a run without a leader
+        return fit([[("", "")]], width, height)
     at_us = selection.selected_time_us(view, ui)
     length_s = ceil(branch.length_us / 100_000) / 10  # rounded up, so that no step is later than the end
     times = f" {at_us / 1e6:.3f} of {length_s:.1f} s "
@@ -42,7 +48,12 @@ def _column_at(at_us: int, branch: Branch, width: int) -> int:
 
 def _begins_mid_run(branch: Branch) -> bool:
     trace = branch.trace
-    return bool(trace.turns) and trace.gap_at(trace.turns[0].node, 0) is not None
+    if not trace.turns:
+        return False
+    first = trace.turns[0]
+    if first.at_us > _STARTUP_MAX_US and not trace.protocols.has_user_nodes:
+        return True
+    return trace.gap_at(first.node, 0) is not None
 
 
 @lru_cache(maxsize=8)
