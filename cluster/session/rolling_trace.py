@@ -125,7 +125,7 @@ class RollingTrace:
         """Compress the newest segment, start another, and discard the oldest ones that exceed the size limit."""
         if self._segments:
             finished = self._segments[-1]
-            finished.packed = zlib.compress(msgspec.msgpack.encode(self._newest_items), level=1)
+            finished.packed = _pack_items(self._newest_items)
             self._stored_bytes += _size_of(finished)
         view = self._get_view()
         self._segments.append(Segment(self._end_position, view.latest_event_us, _describe_state(view)))
@@ -169,8 +169,23 @@ class RollingTrace:
             return ()
         items = self._newest_items
         if segment.packed:
-            items = msgspec.msgpack.decode(zlib.decompress(segment.packed), type=list[Item])
+            items = unpack_items(segment)
         return items[position - segment.position :]
+
+    def copy_segments(self) -> tuple[Segment, ...]:
+        """Return everything that is stored, packed for another process."""
+        if not self._segments:
+            return ()
+        *finished, newest = self._segments
+        return (*finished, msgspec.structs.replace(newest, packed=_pack_items(self._newest_items)))
+
+
+def _pack_items(items: list[Item]) -> bytes:
+    return zlib.compress(msgspec.msgpack.encode(items), level=1)
+
+
+def unpack_items(segment: Segment) -> list[Item]:
+    return msgspec.msgpack.decode(zlib.decompress(segment.packed), type=list[Item])
 
 
 def _size_of(segment: Segment) -> int:

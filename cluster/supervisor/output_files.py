@@ -1,4 +1,4 @@
-"""Writes a lab's output files: the client history, and the optional recording for replay."""
+"""Writes a lab's output files: the client history, the milestones, and the optional recording for replay."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes import rundir
 from cluster.session.journal import HistoryFile, Journal
+from cluster.session.milestones import MilestoneJournal
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import RECORDER, CommandDone, Event
@@ -33,14 +34,17 @@ class OutputFiles:
                 self.journal = Journal(spec.fallback_record, lambda _reason: None, _FALLBACK_BYTES_MAX)
         history_path = spec.history or str(run_dir.path / "history.jsonl")
         self.history = HistoryFile(history_path, partial(self._record_write_failure, CommandOutcome.HISTORY_STOPPED))
+        self._milestones = MilestoneJournal(run_dir.path) if spec.user_nodes is None else None
 
     def _record_write_failure(self, outcome: CommandOutcome, detail: str) -> None:
         self._write_failures.append(CommandResult(outcome, detail))
 
     def write_event(self, event: Event) -> None:
-        """Write an event to the recording, if there is one."""
+        """Write an event to the recording and the milestones, if the lab has them."""
         if self.journal is not None:
             self.journal.write(event)
+        if self._milestones is not None:
+            self._milestones.write(event)
 
     def write_history_line(self, line: HistoryLine) -> None:
         """Write a client history line to the history file and the recording."""
@@ -56,6 +60,8 @@ class OutputFiles:
     def flush(self) -> None:
         if self.journal is not None:
             self.journal.flush()
+        if self._milestones is not None:
+            self._milestones.flush()
 
     def report_write_failures(self, event_hub: EventHub) -> None:
         """Emit one event for each write failure that has not been reported yet."""
@@ -65,4 +71,6 @@ class OutputFiles:
     def close(self) -> None:
         if self.journal is not None:
             self.journal.close()
+        if self._milestones is not None:
+            self._milestones.close()
         self.history.close()
