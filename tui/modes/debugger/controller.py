@@ -25,7 +25,7 @@ from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
 from tui.modes.debugger.copy_text import format_selected_message
 from tui.modes.debugger.navigator import DiagramNavigator
-from tui.modes.debugger.panes import causality, selection, shown_nodes
+from tui.modes.debugger.panes import causality, fidelity, selection, shown_nodes
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.why import explain_missing_causes
 from tui.modes.debugger.picture_keys import PICTURE_BY_ACTION
@@ -65,8 +65,9 @@ class DebuggerController(Controller):
         self._attached: DebugTarget | None = None
         self._timeline: TimelineTab | None = None
         self._why_key: WhyKey | None = None
-        # During `explain`: the target and the UI state to return to.
+        # During `explain` or `visit`: the target and the UI state to return to.
         self._before_explanation: tuple[DebugTarget | None, UiState] | None = None
+        self._on_return: Callable[[], None] | None = None  # set during `visit`
         self._navigator = navigator = self.navigator_class(store)
         self._search = navigator.search
         self._line = CommandLine(
@@ -120,6 +121,8 @@ class DebuggerController(Controller):
                 self.run_command("why violation")
         elif self._view.output_lines:  # a warning about the run, whose pane a small terminal hides
             self._navigator.show_notice(self._view.output_lines[0])
+        if self._view.reenactment is not None:
+            self._navigator.show_notice(fidelity.INVITATION)
 
     def attach(self, target: DebugTarget) -> None:
         """Show `target`. The timeline tab calls this when it is first opened."""
@@ -203,8 +206,21 @@ class DebuggerController(Controller):
         answer = self._show_answer(step, f"why {topic}".strip(), "Press esc to go back.")
         self._dashboard.run_in_background(answer, "timeline")
 
+    def visit(self, run: DebugTarget, on_return: Callable[[], None]) -> None:
+        """Debug a simulated run in place of the current screen. Escape returns there once nothing else is open."""
+        self._before_explanation = (self._attached, self._store.ui)
+        self._on_return = on_return
+        self._store.dispatch(r.StateChanged(DebuggerState()))
+        self.attach(run)
+        self._store.return_to(UiState(screen="timeline"))
+        self.enter()
+
     def end_explanation(self) -> bool:
         """Return from `explain`, and return whether an explanation was shown."""
+        return self._on_return is None and self._return_to_origin()
+
+    def _return_to_origin(self) -> bool:
+        """Return from `explain` or `visit`, and return whether one was shown."""
         if self._before_explanation is None:
             return False
         self._attached, ui = self._before_explanation
@@ -212,6 +228,9 @@ class DebuggerController(Controller):
         self._store.return_to(ui)
         self._store.dispatch(r.StateChanged(ui.mode_state(DebuggerState)))
         self._store.set_mode_view(DebugView() if self._attached is None else self._attached.view)
+        if self._on_return is not None:
+            self._on_return()
+            self._on_return = None
         return True
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
@@ -298,9 +317,9 @@ class DebuggerController(Controller):
             self._focus_pane(DIAGRAM_PANE)
         elif self._state.shown_picture is not None and self._store.ui.pane == DIAGRAM_PANE:
             self._show_picture(None)
-        elif self._before_explanation is not None:
+        elif self._before_explanation is not None and self._on_return is None:
             self.end_explanation()
-        elif self._why_key is not None and self._why_key.go_back():
+        elif self._on_return is None and self._why_key is not None and self._why_key.go_back():
             self._target.clear_output()
             self._navigator.go_to_end()
         elif self._view.command:
@@ -314,7 +333,7 @@ class DebuggerController(Controller):
             self._navigator.collapse_fold(fold)
         elif self._store.ui.filter:
             self._store.dispatch(r.FilterChanged(""))
-        else:
+        elif not self._return_to_origin():
             return self._state.is_timeline_tab and self._lab_controller.handle_escape()
         return True
 
@@ -399,7 +418,7 @@ class DebuggerController(Controller):
     def run_command(self, line: str, *, focus_output: bool = False) -> None:
         """Run the debugger command `line` at the selected event, in the background."""
         verb, _, rest = line.partition(" ")
-        if rest and self._timeline is not None and self._timeline.auto_scroll.is_paused:
+        if rest and self._view.is_live and self._timeline is not None and self._timeline.auto_scroll.is_paused:
             self._navigator.go_to_end()  # a new query is about the present, not about the previous query's step
         if command_name(line) == "what":
             self._open_questions(line)

@@ -13,7 +13,7 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.outline import PlaybackProgress
 from cluster.text.phrases import format_count
-from tui.modes.debugger.panes import story
+from tui.modes.debugger.panes import fidelity, story
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.why import WHY_PANE
@@ -56,6 +56,7 @@ class DebuggerScreen(ModeScreen):
     _story_branch: Branch | None = None  # whose story is shown
     _picture: Picture | None = None
     _offers_pictures = False
+    _introduction_height = 0
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -131,6 +132,17 @@ class DebuggerScreen(ModeScreen):
         if self._picture is not None and not self.has_class("-answers"):
             room = self.size.height - _BARS_HEIGHT - _PICTURE_HEIGHT_MIN
         self.query_one("#below").styles.height = "1fr" if self.single and not stacked else max(0, min(wanted, room))
+
+    def place_panes(self, view: View, ui: UiState) -> None:
+        """Give the narration the height of a re-enactment's introduction."""
+        assert isinstance(view, DebugView)
+        height = len(fidelity.render_introduction(view, ui, self.size.width - _BORDERS * ui.presenting))
+        if height and ui.presenting:
+            height += _BORDERS
+        if height != self._introduction_height:
+            self._introduction_height = height
+            self._find_widget("narrator").styles.height = height or None
+            self.lay_out_now()
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         assert isinstance(view, DebugView)

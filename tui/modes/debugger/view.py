@@ -6,6 +6,7 @@ Views are immutable, except for the traces that they refer to, which are append-
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -19,6 +20,9 @@ from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import LabOpened
 from tui.state import ModeView
+
+if TYPE_CHECKING:
+    from cluster.sim.reenactment.plan import Reenactment
 
 
 class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
@@ -86,6 +90,7 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     running_command: str = ""
     is_cancelable: bool = False  # whether esc cancels the running command
     is_live: bool = False  # a live cluster, which has only one branch
+    reenactment: Reenactment | None = None  # set if the run is a simulation of a live run
 
     @property
     def branch(self) -> Branch:
