@@ -354,6 +354,38 @@ def test_why_explains_a_pause_that_has_ended(terminal: OpenTerminal) -> None:
 
 
 @pytest.mark.exhaustive
+def test_run_is_reenacted_and_saved_and_a_killed_dashboard_leaves_no_worker(
+    terminal: OpenTerminal, runtime: Path
+) -> None:
+    t = terminal(80, 24)
+    t.start("live", "-n", "3", "--profile", "lan")
+    t.until(QUORUM_OF_THREE, "Healthy: ")
+    t.type_line(":pause leader for 2s")
+    t.until("I What if", "no faults")
+    t.press("I")
+    # The worker has a low priority. A busy machine can also stall a node, and then the simulation says that it differs.
+    t.until("SIMULATION", r"▸.*#1 pause n\d", "This simulation (matches|differs)", "Press I", within_s=180)
+    t.press("x", "Escape")  # x would crash a node of the lab
+    t.until("LIVE", QUORUM_OF_THREE)
+
+    script = runtime / "saved.txt"
+    t.press("S", "C-u")
+    t.type_line(str(script))
+    t.wait_for(lambda: script.exists() and "pause leader for" in script.read_text())
+    assert "crash" not in script.read_text()
+
+    supervisor = t.supervisor()
+    dashboard = parent_of(supervisor)
+    known = set(children_of(dashboard))
+    t.press("I")
+    t.until("Re-enacting|SIMULATION")
+    t.wait_for(lambda: bool(set(children_of(dashboard)) - known) or "SIMULATION" in t.text)
+    family = ProcessWatcher(children_of(dashboard))
+    os.kill(dashboard, signal.SIGKILL)
+    assert family.still_there() == []
+
+
+@pytest.mark.exhaustive
 def test_write_is_replayed_and_a_stopped_supervisor_is_reported(terminal: OpenTerminal) -> None:
     t = terminal(80, 24)
     t.start("live", "-n", "3", "--profile", "lan")

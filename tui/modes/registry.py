@@ -16,6 +16,7 @@ from tui.modes.drill.mode import DrillMode
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.lab.mode import LabMode
 from tui.modes.picture.mode import PictureMode
+from tui.modes.reenactment.mode import ReenactmentMode, UnavailableReenactmentMode
 from tui.shell.mode import Mode
 from tui.shell.mode_set import ModeSet
 
@@ -23,7 +24,9 @@ from tui.shell.mode_set import ModeSet
 def load_modes(*extra: Mode[Any]) -> ModeSet:
     """Return the modes for a lab of faultline's built-in nodes."""
     # The first mode is the home mode, whose controller always runs. The help lists the keys of later modes first.
-    return ModeSet((LabMode(), DebuggerMode(), PictureMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))
+    return ModeSet(
+        (LabMode(), DebuggerMode(), PictureMode(), ReenactmentMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra)
+    )
 
 
 def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:
@@ -31,7 +34,9 @@ def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:
     # The built-in lab never needs these.
     from tui.modes.own.mode import UserNodeMode, UserNodePictureMode, UserNodeTimelineMode
 
-    return ModeSet((UserNodeMode(), UserNodeTimelineMode(), UserNodePictureMode(), *extra))
+    return ModeSet(
+        (UserNodeMode(), UserNodeTimelineMode(), UserNodePictureMode(), UnavailableReenactmentMode(), *extra)
+    )
 
 
 def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
@@ -42,5 +47,6 @@ def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
         application = ReplicatedApplicationMode if any(server.has_role for server in view.servers) else ApplicationMode
         home = MembersMode() if view.has_members_probe else application() if view.is_application else ServersMode()
         # Servers have no message timeline.
-        return ModeSet((home, *(mode for mode in extra if not isinstance(mode, DebuggerMode))))
+        others = [mode for mode in extra if not isinstance(mode, DebuggerMode)]
+        return ModeSet((home, UnavailableReenactmentMode(), *others))
     return load_user_node_modes(*extra) if view.has_user_nodes else load_modes(*extra)

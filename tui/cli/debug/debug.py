@@ -33,11 +33,12 @@ from tui.cli.bug_list import break_option
 from tui.cli.completers import complete, list_faults
 from tui.cli.debug.live import run_live_commands
 from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
-from tui.cli.debug.text import add_drawn_formats, run_and_report
+from tui.cli.debug.text import run_and_report
 from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.own.options import ProgramCommand, invariant_option, watch_option
 from tui.cli.script_report import print_warnings
 from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
+from tui.modes.picture.formats import add_drawn_formats
 from tui.option_types import Duration, keep_going_option, list_given_options, set_option
 
 if TYPE_CHECKING:

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from cluster.causes.debugger import CommandResult, WriteFile
 from cluster.core.types import Micros
 from cluster.telemetry.specs import LabSpec
-from tui.cli.debug.text import add_drawn_formats, run_and_report
+from tui.cli.debug.text import run_and_report
 from tui.cli.exits import GOOD, print_error
+from tui.modes.picture.formats import add_drawn_formats
 
 if TYPE_CHECKING:
     from cluster.causes.lab.recorded_run import RecordedRun

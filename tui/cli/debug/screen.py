@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from tui.cli.debug.console import PdbConsole
-from tui.cli.debug.text import add_drawn_formats
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.share_options import mirror_modes
+from tui.modes.picture.formats import add_drawn_formats
 
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger, WriteFile

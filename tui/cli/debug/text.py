@@ -16,15 +16,13 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import chain
-from typing import Any, Protocol
+from typing import Protocol
 
 import msgspec
 
 from cluster.causes.debug_commands import command_name
 from cluster.causes.debuggable_run import ReportedViolation
-from cluster.causes.debugger import CommandResult, NotReached, ReadOnlyDebugger
-from cluster.causes.export import Export
-from cluster.causes.trace import RunTrace
+from cluster.causes.debugger import CommandResult, NotReached
 from cluster.core.errors import UsageError
 from cluster.text.input_files import build_size_error, decompress, read_text
 from cluster.text.input_limits import SCRIPT_BYTES_MAX
@@ -58,22 +56,6 @@ class CommandDebugger(Protocol):
 
     def run_final_checks(self) -> None:
         """Run the checks that apply after the last command, so that `run.violation` is final."""
-
-
-def add_drawn_formats(debugger: ReadOnlyDebugger[Any]) -> None:
-    """Let `export` write SVG and HTML. Their renderers are imported on demand."""
-
-    def render_svg(trace: RunTrace, first: int, last: int) -> Export:
-        from tui.modes.debugger.svg_export import export_svg
-
-        return export_svg(trace, first, last)
-
-    def render_html(trace: RunTrace, first: int, last: int) -> Export:
-        from tui.modes.picture.export import export_html
-
-        return export_html(debugger, trace, first, last)
-
-    debugger.formats.update(svg=render_svg, html=render_html)
 
 
 def run_and_report(

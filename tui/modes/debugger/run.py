@@ -12,6 +12,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeVar
@@ -45,6 +46,7 @@ from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destin
 from tui.modes.debugger.view import Branch, DebugView
 
 STEPS_PER_SLICE = 400  # simulating this many steps takes about 20 ms
+_SLICE_MAX_S = 0.5  # a slice that took longer includes a suspension of this process
 # The diagram is first drawn after this many steps, which is enough for an election. It is then redrawn each time the
 # number of steps doubles.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
@@ -60,6 +62,8 @@ class DebugRun(DebugTarget):
         notice: Text to show in place of command output until the first command runs.
     """
 
+    rest_ratio = 0.0  # the pause after each slice of the simulation, relative to the time that the slice took
+
     def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, notice: str = "") -> None:
         self._debugger = debugger
         self._branches: dict[str, Branch] = {}
@@ -71,6 +75,8 @@ class DebugRun(DebugTarget):
         self.view = DebugView(
             description=source, command=source if notice else "", output_lines=tuple(notice.splitlines())
         )
+        if isinstance(debugger, Debugger):
+            self.view = replace(self.view, reenactment=debugger.run.setup.reenactment)
         self.initial_step = debugger.step  # initially selected step
         self._update_view(branches=self._build_branches(), current_name=debugger.run.name)
 
@@ -82,11 +88,13 @@ class DebugRun(DebugTarget):
         next_redraw_step = STEPS_BEFORE_FIRST_DRAWING
         while not run.over:
             async with self._debugger_lock:
+                began_s = time.monotonic()
                 run.advance_to(run.steps_available + STEPS_PER_SLICE)
+                slice_s = min(time.monotonic() - began_s, _SLICE_MAX_S)
                 if run.steps_available >= next_redraw_step or run.over:
                     next_redraw_step = 2 * run.steps_available
                     await self._redraw()
-            await asyncio.sleep(0)
+            await asyncio.sleep(self.rest_ratio * slice_s)
 
     async def _redraw(self, **fields: object) -> None:
         """Rebuild the diagram rows in a thread, then publish them together with the other `DebugView` `fields`."""

@@ -76,6 +76,12 @@ class TimelineTab:
         self._not_opening = asyncio.Event()  # clear while the tab waits to be shown
         self._not_opening.set()
 
+    @property
+    def is_shown(self) -> bool:
+        """Whether the debugger screen shows this tab. It can also show a re-enactment."""
+        ui = self._store.ui
+        return ui.screen == "timeline" and ui.mode_state(DebuggerState).is_timeline_tab
+
     def open(self) -> None:
         """Show the timeline of the lab or replay, or report why there is none."""
         if not self._not_opening.is_set():
@@ -258,7 +264,7 @@ class TimelineTab:
         if event is None:
             return
         await self._wait_for_reports(timeline, lambda: timeline.merged_us > event.at_us)
-        if self._store.ui.screen == "timeline" and timeline.is_following:
+        if self.is_shown and timeline.is_following:
             self._shown_event_us = event.at_us
             self._debugger.select_step(timeline.find_step(event.at_us, event.topic))
             when = self.format_time(event.at_us)
@@ -281,7 +287,7 @@ class TimelineTab:
             self._lab_timeline = BuiltinLabTimeline(
                 self._lab.rolling_trace,
                 lambda: store.view,
-                lambda: store.ui.screen == "timeline",
+                lambda: self.is_shown,
                 self._lab.validate_and_send,
             )
             self._attach_live_timeline(self._lab_timeline)

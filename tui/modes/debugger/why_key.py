@@ -90,7 +90,7 @@ class WhyKey:
                     return  # the user has moved on
                 question = questions[index]
                 step = await self._tab.open_at(question, view)
-                if step is None or self._store.ui.screen != "timeline":
+                if step is None or not self._tab.is_shown:
                     return
                 notice = hints
                 if question.is_event:

@@ -372,6 +372,7 @@ class LabController(Controller):
             ui = ui.with_mode_fields(LabState, shows_messages=False)
         return ui.with_mode_fields(
             LabState,
+            has_had_fault=bool(view.faults or view.past_faults),
             unusable_actions=find_unusable_actions(view, ui),
             episode_reports=keep_episode_reports(view, ui.mode_state(LabState).episode_reports),
         )

@@ -25,6 +25,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
     {
         "why-suspected": 1,
+        "reenact": 1,
         "instant-replay": 3,
         "moving-picture": 6,
         "mark": 6,
@@ -37,20 +38,22 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     },
 )
 # The keys that matter more on the Gossip screen.
-_GOSSIP_PRIORITIES = {"rumour": 1, "detector": 2, "tune": 3}
+_GOSSIP_PRIORITIES = {"rumour": 1, "detector": 2, "tune": 3, "reenact": 3}
 _FAULTS_PRIORITIES = {"heal": 1, "rumour": 6, "menu": 4, "inspect": 3}
 _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 2, "isolate": 6, "degrade": 2, "restart": 7},
     {"tune": 1, "undo": 3, "heal-all": 2, "freeze": 4},
     {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
-    {"next-observer": 6, "chart-span": 5, "why-suspected": 1},
+    {"next-observer": 6, "chart-span": 5, "why-suspected": 1, "reenact": 3},
     {"command": 8, **FOOTER_TAIL_PRIORITIES},
 )
 
 
 def build_footer(ui: UiState) -> Footer:
     # A recording accepts no commands.
-    hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
+    hidden = ["mark", "command"] if ui.mode == "REPLAY" else []
+    if not ui.mode_state(LabState).has_had_fault:
+        hidden.append("reenact")
     groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
     if ui.screen == "gossip":
         groups = tuple({name: _GOSSIP_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)

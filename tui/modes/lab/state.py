@@ -61,6 +61,7 @@ class LabState(ModeState, frozen=True):
     unusable_actions: frozenset[str] = frozenset()
     episode_reports: EpisodeReports = EpisodeReports()
     step_pair: tuple[NodeId, NodeId] | None = None
+    has_had_fault: bool = False
 
 
 def is_phi_chart_shown(ui: UiState) -> bool:

@@ -202,6 +202,8 @@ class PictureController(Controller):
             debugger.run_command("why", focus_output=True)
 
         clip = build_clip(footage, step)
+        if view.reenactment is not None:
+            caption = f"This is a simulation. {caption}"
         self._origin = self._store.ui
         self._questions = []
         self._store.return_to(UiState(screen="picture"))

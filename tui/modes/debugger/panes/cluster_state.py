@@ -46,6 +46,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         if _fits_in_line(parts, width):
             break
     holds = ("all invariants hold" if branch.is_finished else "no violation so far", "good")
+    if view.reenactment is not None:  # its clients differ, so it can miss a violation of the live run
+        holds = ("no simulated violation", "text")
     if not branch.violation and _fits_in_line([*parts, holds], width):
         parts.append(holds)
     spans = [span for part in parts for span in ((" · ", "line"), part)]

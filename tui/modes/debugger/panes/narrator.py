@@ -36,7 +36,7 @@ from cluster.telemetry.input_kinds import (
 )
 from cluster.telemetry.turns import SentMessage
 from cluster.text.event_phrases import format_election
-from tui.modes.debugger.panes import labels, selection
+from tui.modes.debugger.panes import fidelity, labels, selection
 from tui.modes.debugger.panes.diagram import find_late_votes
 from tui.modes.debugger.state import LOADING_NOTICE
 from tui.modes.debugger.view import DebugView
@@ -48,6 +48,8 @@ _INTRODUCTION: Final = " Each row is one event; press ↓ for the next. Symbols:
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the explanation of the selected row, wrapped and truncated to fit."""
+    if introduction := fidelity.render_introduction(view, ui, width):
+        return fit(introduction, width, height, ascii=ui.ascii)
     row = selection.selected_row(view, ui)
     # A notice (feedback on the last key) or the text of a running command replaces the explanation.
     notice = selection.debugger_state(ui).notice

@@ -11,7 +11,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of
 from tui.widgets.tabs import title_width, with_tabs
 
-# When the debugger is a tab of the dashboard, the program name and the node count are shown only from this width up.
+# Below this width, the timeline tab omits the program name and the node count, and a re-enactment omits the former.
 _PROGRAM_NAME_WIDTH_MIN = 140
 
 
@@ -22,9 +22,15 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     at = format_seconds(selection.selected_time_us(view, ui)) if branch.rows else ""
     step = selection.selected_step(view, ui)
     node_count = sum(map(is_node, branch.nodes))  # clients and services also have columns
+    badge = "TIMELINE" if state.is_timeline_tab else "DEBUG"
     description = f"no data for {ui.silent_s} s" if ui.silent_s else view.description
+    if view.reenactment is not None:
+        badge = "SIMULATION"
+        description = "of the live run" if view.reenactment.is_faithful else "differs from the live run"
+        if branch.parent:
+            description = "with your change"
     parts: list[list[Span]] = [
-        [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {description}", "title")],
+        [(badge, "badge"), (f" {description}", "title")],
         *([[(f"line {branch.line_of_step(step)}", "title")]] if branch.line_of_step else []),
         [
             (f"step {step:,}", "title"),
@@ -38,13 +44,15 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         ),
         *([] if state.is_timeline_tab and width < _PROGRAM_NAME_WIDTH_MIN else [[(count(node_count, "node"), "dim")]]),
     ]
+    if view.reenactment is not None and ui.has_lab:
+        parts.insert(1, [("esc", "key"), (" back", "dim")])
     free_width = title_width(ui, width) if state.is_timeline_tab else width
-    if not state.is_timeline_tab or width >= _PROGRAM_NAME_WIDTH_MIN:
+    if not (state.is_timeline_tab or view.reenactment) or width >= _PROGRAM_NAME_WIDTH_MIN:
         parts.insert(0, [("faultline", "title")])
     spans: list[Span] = [(" ╱╱ ", "accent"), *parts[0]]
     if width_of(spans) > free_width:
         spans = [(f" {description}", "title")]  # the current tab already names the screen
     for part in parts[1:]:
-        if width_of([*spans, *part]) + 3 <= free_width:
+        if width_of(part) and width_of([*spans, *part]) + 3 <= free_width:
             spans += [(" │ ", "line"), *part]
     return fit([with_tabs(spans, ui, width) if state.is_timeline_tab else spans], width, height, ascii=ui.ascii)

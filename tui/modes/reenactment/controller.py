@@ -1,0 +1,161 @@
+"""Opens the debugger on a re-enactment of the lab (`I`), and saves the lab's run as a script (`S`).
+
+While a re-enactment loads, a prompt shows the progress. The prompt takes every key, so none reaches the lab, and
+closing it cancels the work.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from contextlib import closing
+from functools import partial
+from itertools import count
+from pathlib import Path
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.types import Micros
+from cluster.session.live import LiveSession
+from cluster.session.milestones import find_milestones
+from cluster.session.playback import Playback
+from cluster.session.recording import Recording
+from cluster.session.reenactment_worker import ReenactmentRequest, read_events, reenact_in_worker
+from cluster.sim.reenactment.script import format_script
+from cluster.sim.reenactment.search import check_can_reenact
+from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.impact.builder import is_schedule
+from cluster.text.output_files import write_new_file
+from tui.modes.debugger.mode import DebuggerMode
+from tui.modes.lab.mode import LabMode
+from tui.modes.lab.panes.fault_selection import find_selected_fault, list_faults
+from tui.modes.reenactment import keys
+from tui.modes.reenactment.run import ReenactedRun, forget_drawings
+from tui.shell import reducer as r
+from tui.shell.action import Action
+from tui.shell.controller import Context, Controller
+from tui.state import Prompt, hints
+
+LOADING_PROMPT = "reenacting"
+_FILE_PROMPT = "script:"
+NEEDS_BUILT_IN = {
+    keys.REENACT.name: "what if needs the built-in cluster: to simulate your system, use faultline sim",
+    keys.SAVE_SCRIPT.name: "saving a run as a script needs the built-in cluster",
+}
+NO_FAULT = "no fault to ask about yet: press I after a fault"
+
+
+class ReenactmentController(Controller):
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._lab = context.controller_for_class(LabMode)
+        self._loading: asyncio.Task[object] | None = None
+        self.prompts = {LOADING_PROMPT: lambda prompt, key, character: None, _FILE_PROMPT: self._handle_file_key}
+        self._store.listen(self._cancel_if_dismissed)
+
+    def run_action(self, action: Action, key: str = "") -> None:
+        if self._store.view.has_user_nodes:
+            self._dashboard.show_toast(NEEDS_BUILT_IN[action.name])
+        elif action is keys.SAVE_SCRIPT:
+            self._ask_for_file()
+        elif (fault := self._choose_fault()) is None:
+            self._dashboard.show_toast(NO_FAULT)
+        elif not self._shows_progress:
+            self._show_progress(fault, "reading the run")
+            self._dashboard.run_in_background(self._open(fault), "re-enact")
+
+    def _find_recording(self) -> str:
+        """Return the path of a recording that has the run's events."""
+        session = self._context.session
+        if isinstance(session, Playback):
+            return session.recording.path
+        if isinstance(session, LiveSession):
+            return find_milestones(session.run_dir)
+        raise UsageError("this needs a running lab or a recording")
+
+    # ---- the re-enactment -------------------------------------------------------------------------------------------
+
+    def _choose_fault(self) -> FaultBegan | None:
+        view = self._store.view
+        faults = list(list_faults(view).values())
+        if self._store.ui.screen == "faults" and (selected := find_selected_fault(view, self._store.ui)):
+            faults.append(selected)
+        return next((fault.start for fault in reversed(faults) if not is_schedule(fault.start)), None)
+
+    @property
+    def _shows_progress(self) -> bool:
+        prompt = self._store.ui.prompt
+        return prompt is not None and prompt.kind == LOADING_PROMPT
+
+    def _show_progress(self, fault: FaultBegan, progress: str) -> None:
+        label = "Re-enacting this run in the simulator   esc cancel"
+        preview = hints(f"fault #{fault.id}: {fault.text}", f"{progress} …")
+        self._store.dispatch(r.PromptOpened(Prompt(LOADING_PROMPT, label, preview=preview)))
+
+    def _cancel_if_dismissed(self) -> None:
+        if self._loading is not None and not self._shows_progress:
+            self._loading.cancel()
+            self._loading = None
+
+    async def _open(self, fault: FaultBegan) -> None:
+        if self._loading is not None or not self._shows_progress:
+            return  # esc came before this task started
+        self._loading = asyncio.current_task()
+        try:
+            run = await self._load(fault)
+        finally:
+            if self._loading is asyncio.current_task():  # otherwise, an open prompt is a newer one
+                self._loading = None
+                self._store.dispatch(r.PromptClosed())
+        self._context.controller_for_class(DebuggerMode).visit(run, on_return=partial(self._close, run))
+
+    async def _load(self, fault: FaultBegan) -> ReenactedRun:
+        assert self._store.view.lab is not None, "it has had a fault"
+        check_can_reenact(self._store.view.lab)
+        if self._lab.playback is not None and not self._store.ui.paused:
+            self._lab.playback.do("play")  # pause, so that esc returns to the same moment
+        trace = self._lab.rolling_trace
+        request = ReenactmentRequest(
+            path=self._find_recording(),
+            fault_id=fault.id,
+            now_us=self._store.view.latest_event_us,
+            segments=() if trace is None else trace.copy_segments(),
+        )
+        setup = await reenact_in_worker(request, partial(self._show_progress, fault))
+        self._show_progress(fault, "drawing the timeline")
+        return await asyncio.to_thread(ReenactedRun, setup)
+
+    def _close(self, run: ReenactedRun) -> None:
+        run.stop()
+        for pane in DebuggerMode.panes:
+            self._dashboard.replace_renderer(pane, None)  # the painter remembers each pane's last view
+        forget_drawings()
+
+    # ---- the script -------------------------------------------------------------------------------------------------
+
+    def _ask_for_file(self) -> None:
+        names = (f"run-{number}.txt" for number in count(1))
+        unused = next(name for name in names if not os.path.lexists(name))
+        preview = hints("Saves this run's commands and their times. enter save · esc cancel")
+        self._store.dispatch(r.PromptOpened(Prompt(_FILE_PROMPT, "save script as", unused, preview)))
+
+    def _handle_file_key(self, prompt: Prompt, key: str, character: str) -> None:
+        if key != "enter":
+            self._store.dispatch(r.PromptKeyTyped(key, character))
+        elif name := prompt.value.strip():
+            self._store.dispatch(r.PromptClosed())
+            self._dashboard.run_in_background(self._save_script(os.path.expanduser(name)), "save script")
+
+    async def _save_script(self, name: str) -> None:
+        script = await asyncio.to_thread(_read_script, self._find_recording(), self._store.view.latest_event_us)
+        try:
+            write_new_file(Path(name), script.encode())
+        except FileExistsError as error:
+            raise UsageError(f"{name} already exists: press S and choose another name") from error
+        except OSError as error:
+            raise EnvironmentFailed(f"cannot write {name}: {error.strerror}") from error
+        self._dashboard.show_toast(f"saved {name}: its first line has the command that runs it")
+
+
+def _read_script(path: str, now_us: Micros) -> str:
+    with closing(Recording(path)) as recording:
+        return format_script(read_events(recording, now_us))

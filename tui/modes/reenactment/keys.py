@@ -1,0 +1,29 @@
+"""The keys that re-enact a lab's run or save it. They work on the lab's screens and in its timeline tab."""
+
+from __future__ import annotations
+
+from tui.shell.action import Action
+
+REENACT = Action(
+    name="reenact",
+    scope="lab-and-timeline",
+    keys=("I", "shift+i"),
+    key_label="I",
+    group="look",
+    label="What if",
+    description="Open the debugger on a simulation of this run, at the latest fault or the one selected on the Faults "
+    "screen. The lab keeps running. Press esc to go back.",
+    keywords="what if: re-enact the run with another fault or setting",
+    order=-2,
+)
+SAVE_SCRIPT = Action(
+    name="save-script",
+    scope="lab-and-timeline",
+    keys=("S", "shift+s"),
+    key_label="S",
+    group="tool",
+    label="Save script",
+    description="Save this run's commands as a script for 'faultline live --script'.",
+    keywords="export what you pressed",
+)
+ACTIONS: tuple[Action, ...] = (REENACT, SAVE_SCRIPT)
