@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -176,7 +177,8 @@ class RpcClient:
                         _ClientConnection, self._path
                     )
                 except OSError as error:
-                    raise RequestNotSent(f"cannot connect to {self._path}: {error.strerror}") from None
+                    name = Path(self._path).name  # the message is recorded, and records are shared with others
+                    raise RequestNotSent(f"cannot connect to {name}: {error.strerror}") from None
             return self._connection
 
 
