@@ -14,6 +14,8 @@ from tui.state import Row, Span
 from tui.widgets.drawing.spans import clip, merge_spans, pad, width_of
 
 FIGURE_WIDTH_MIN = 80  # the width for which the texts are written
+_NARROW_WIDTH_MAX = 70  # up to here, labels at the left would clip many texts
+_TALL_HEIGHT_MIN = 20  # with so many lines, the layout does not change as the rows of a usual figure appear
 _WIDTH_MAX = 110  # beyond this, a short bar is too far from its text
 _BAR_TEXT_WIDTH = 37  # about six words
 _BAR_WIDTH_MIN = 8  # a shorter bar shows no proportion
@@ -25,6 +27,8 @@ def render_figure(rows: list[FigureRow], spec: PictureSpec, width: int, height: 
     """Draw the rows. If they do not fit, those without a tone go first, from the bottom."""
     by_importance = sorted(range(len(rows)), key=lambda index: not rows[index].rule.tone)
     label_width = max(cell_len(rule.label) for rule in spec.row)
+    # A phone is narrow but tall, so each label gets a line of its own, and the content keeps its width.
+    has_labels_above = width <= _NARROW_WIDTH_MAX and height >= max(_TALL_HEIGHT_MIN, 2 * len(rows))
     lines: list[Row] = []
     previous_label = None
     for index in sorted(by_importance[: max(0, height)]):
@@ -33,7 +37,11 @@ def render_figure(rows: list[FigureRow], spec: PictureSpec, width: int, height: 
         if row.rule.label != previous_label:
             line.append((f" {row.rule.label}", "title"))
         previous_label = row.rule.label
-        pad(line, label_width + 2)
+        if not has_labels_above:
+            pad(line, label_width + 2)
+        elif line:
+            lines.append(clip([(mask_controls(row.rule.label), "title")], width))
+            line = []
         line.append((f"{_MARKS[row.rule.tone]} ", _COLORS[row.rule.tone]))
         line += _render_content(row, min(width, _WIDTH_MAX) - width_of(line))
         lines.append(clip([(mask_controls(text), style) for text, style in line], width))

@@ -130,7 +130,7 @@ def _render_figure(scene: Scene, width: int, height: int) -> list[Row]:
     rows = build_figure(scene.whole, picture.subject)
     if not explains_run(rows, scene.whole):
         return []
-    reserved = max(_FIGURE_HEIGHT, len(rows))
+    reserved = max(_FIGURE_HEIGHT, len(render_figure(rows, picture.spec, width, height)))
     if scene.shown is not scene.whole:
         rows = build_figure(scene.whole, picture.subject, scene.shown.now_ns)
     lines = render_figure(rows, picture.spec, width, height)

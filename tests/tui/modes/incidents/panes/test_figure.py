@@ -31,6 +31,12 @@ def test_only_a_bar_above_the_limit_crosses_its_line():
     assert "□▶ 9010 = 10 own" in overflowing
 
 
+def test_narrow_and_tall_figure_has_its_labels_above_whole_texts():
+    shown = lines(draw(count_visitor(90, 91), width=60, height=24))
+    assert (shown[0], shown[2], len(shown)) == ("Sketch", "Visitor's counters", 5)
+    assert "…" not in "".join(shown)
+
+
 def test_low_figure_keeps_the_rows_with_a_tone_and_fits_any_width():
     record = {"ms": 100, "event": "page.looked_up", "is_seen": True, "entries": 7_000, "values": ["界"] * 99}
     run = run_of("bloom-skips-urls", [("picture/filter", record)], 200)
