@@ -11,7 +11,7 @@ from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
 
 from scenarios.catalog import find_entry, load_incident, load_specs
-from scenarios.verdict.verdicts import VERDICT_FILE, last_good_pair
+from scenarios.verdict.verdicts import VERDICT_FILE, last_good_pair, read_verdict
 from scenarios.watch.description import load_updates
 from scenarios.watch.playback import Playback
 from scenarios.watch.reducer import apply_updates
@@ -51,11 +51,12 @@ def views_of(slug, variant):
 
 
 def _store(run_dir):
+    original_dir = read_verdict(run_dir).outcome.run_dir  # the run may have been moved since
     with ZipFile(FOLDER / f"{run_dir.name}.zip", "w", ZIP_DEFLATED, compresslevel=9) as archive:
         for path in sorted(run_dir.rglob("*.json*")):
             content = path.read_bytes()
             if path.name == VERDICT_FILE:  # it is not a record, and holds the run's absolute path
-                content = content.replace(bytes(run_dir), run_dir.name.encode())
+                content = content.replace(original_dir.encode(), run_dir.name.encode())
             archive.writestr(str(path.relative_to(run_dir)), content)
 
 

@@ -68,6 +68,7 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
 
 
 @pytest.mark.exhaustive
+@pytest.mark.timeout(900)  # three live runs, which a busy machine stretches
 async def test_next_step_key_presents_a_real_pair(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # On a busy machine the watchdog would replace the live runs with a recording. This incident has no race to lose.
     monkeypatch.setattr(LiveRunWatchdog, "find_problem", lambda *_: "")
