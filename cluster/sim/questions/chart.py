@@ -39,7 +39,6 @@ _MEASURE_LABELS = {
 }
 # Only leaders and outages get solid bars, because the other lanes share their colors with some terms.
 _SOLID = "+inverse"
-_TINTED = "+tinted"
 _BLANK = (" ", "")
 
 
@@ -48,7 +47,7 @@ class _Bar(NamedTuple):
     end_us: Micros
     labels: tuple[str, ...]  # the first one that fits is drawn
     style: str
-    fill: str = _TINTED
+    fill: str = ""
 
 
 def format_answer(answer: Answer) -> list[str]:
@@ -58,7 +57,7 @@ def format_answer(answer: Answer) -> list[str]:
 
 
 def draw_chart(answer: Answer, width: int, *, is_filled: bool = False) -> list[Row]:
-    """Draw both outcomes. A bar is a line, or a colored background if it `is_filled`."""
+    """Draw both outcomes. A bar is a line. With `is_filled`, a solid one is a colored background instead."""
     cell_count = max(1, width - _LABEL_WIDTH)
     original = _list_lanes(answer.original, answer)
     changed = _list_lanes(answer.changed, answer)
@@ -77,8 +76,14 @@ def draw_chart(answer: Answer, width: int, *, is_filled: bool = False) -> list[R
             rows.append([(f"  {name}".ljust(_LABEL_WIDTH), "dim"), *cells])
         rows.append(_draw_axis(answer, cell_count) if seen is answer.changed else [])
     if is_filled:
-        return [[(text.replace("━", " ").replace("┃", " "), style) for text, style in row] for row in rows]
+        return [[_fill(text, style) for text, style in row] for row in rows]
     return [[(text, style.partition("+")[0]) for text, style in row] for row in rows]
+
+
+def _fill(text: str, style: str) -> tuple[str, str]:
+    if style.endswith(_SOLID):
+        return text.replace("━", " ").replace("┃", " "), style
+    return text, style
 
 
 def _is_worth_a_lane(name: str, bars: list[_Bar]) -> bool:

@@ -84,8 +84,9 @@ class SteeredHost(Host):
 
         longest_us = policy.election_max_us + self._plan.timer_slack_us - 2
         self._is_timer_held = wait_us > longest_us
-        if self._is_timer_held and is_campaigning:
-            wait_us //= ceil(wait_us / longest_us)  # the repeats in between were not recorded, so space them evenly
+        if self._is_timer_held and raft.role is Role.PRECANDIDATE:
+            # Pre-votes that nobody heard were not recorded, and change no term, so space them evenly.
+            wait_us //= ceil(wait_us / longest_us)
         timeout_us = max(policy.election_min_us, min(wait_us, longest_us))
         if self.node_time_us() + timeout_us == due_before_us:
             timeout_us += 1  # the debugger recognizes a restarted timer by its new deadline

@@ -14,7 +14,7 @@ PICTURE_BY_ACTION = {
 }
 # The footer while a picture is shown. The numbers are priorities, as in the diagram's footer.
 FOOTER_PRIORITIES = (
-    {"select-previous-message": 0, "next-match": 3, "why-selected": 3, "ask-what-if": 2},
+    {"select-previous-message": 0, "next-match": 3, "why-selected": 3},
     {"toggle-cluster": 1, "toggle-logs": 1, "toggle-gossip": 1, "close-picture": 0, "toggle-phi": 1},
     {"search-run": 4, "drop-message": 4, "debug-command": 4},
     FOOTER_TAIL_PRIORITIES,
