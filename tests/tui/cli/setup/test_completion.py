@@ -24,7 +24,7 @@ def _offers(*words: str, begun: str = "") -> list[str]:
         ((), "zz", []),
         (("live",), "--prof", ["--profile"]),
         (("-n", "7"), "--prof", ["--profile"]),  # leading options belong to `live`
-        (("export", "--to"), "", ["jsonl", "history", "stdin"]),
+        (("export", "--to"), "", ["jsonl", "history", "stdin", "script"]),
         (("run", "--variant"), "", ["broken", "fixed"]),
         (("completion",), "z", ["zsh"]),
         (("help",), "si", ["sim"]),
