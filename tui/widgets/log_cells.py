@@ -11,6 +11,13 @@ def term_style(term: int) -> str:
     return f"term.{term % TERM_STYLE_COUNT}"
 
 
+def term_mark(term: int, *, ascii: bool = False) -> str:
+    """Return the one character that marks a new leader on a time bar. The last digit of 24 would read as term 4."""
+    if term < 10:
+        return str(term)
+    return "*" if ascii else "★"
+
+
 def word_entry(term: int, content: str) -> tuple[str, str, str]:
     """Return the wordings of an entry, longest first. `term` is 0 and `content` is "" if unknown."""
     name = str(term or "?")

@@ -19,7 +19,7 @@ from cluster.text.durations import format_minutes
 from cluster.text.event_phrases import shorten_elections
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
-from tui.widgets.log_cells import term_style
+from tui.widgets.log_cells import term_mark, term_style
 
 # A mark whose column is taken moves right by at most this many columns.
 _MARK_SHIFT_MAX = 2
@@ -29,8 +29,8 @@ _NEXT_CHAPTER_KEY_HINT: Row = (("   n ", "key"), (" ", ""))
 def render_timeline(position: PlaybackProgress, ui: UiState, width: int) -> list[Row]:
     """Return the timeline, such as ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
 
-    `●` is the current position, a digit is a new leader's Raft term, and `▒` is a period without a leader. `┼` is a
-    chapter, or a matching log line while the user is searching. `✖` is an invariant violation.
+    `●` is the current position, a digit or `★` is a new leader's Raft term, and `▒` is a period without a leader.
+    `┼` is a chapter, or a matching log line while the user is searching. `✖` is an invariant violation.
     """
     playing, paused = ">=" if ui.ascii else "▶‖"
     prefix = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
@@ -76,10 +76,11 @@ def _marks_by_column(
     ]
     # During a search, the marks of the matches replace those of the chapters. Violations stay marked.
     marks = [mark for mark in marks if matches is None or mark[2] == violation_glyph]
-    marks += [
-        (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, no_leader_glyph, "bad")
-        for led in outline.leader_spans
-    ]
+    for led in outline.leader_spans:
+        if led.term:
+            marks.append((led.at_us, 1, term_mark(led.term, ascii=ascii), term_style(led.term)))
+        else:
+            marks.append((led.at_us, 1, no_leader_glyph, "bad"))
     for at_us, _, glyph, style in sorted(marks):
         start = _column_at(at_us, length_us, width)
         free = next(

@@ -40,6 +40,12 @@ def test_timeline_shows_leader_terms_and_chapters() -> None:
     assert style_of(render_timeline(at(30), PAUSED, 80), "✖") == "bad"
 
 
+def test_term_of_two_digits_is_not_drawn_as_its_last_digit() -> None:
+    position = at(0, led=(LeaderSpan(10 * SECOND, 9), LeaderSpan(30 * SECOND, 24)))
+    assert (line(position)[10], line(position)[30]) == ("9", "★")
+    assert line(position, replace(PAUSED, ascii=True))[30] == "*"
+
+
 def test_timeline_has_an_ascii_form() -> None:
     shown = lines(render_timeline(at(30), UiState(mode="REPLAY", paused=True, ascii=True), 74))
     assert shown == [" = 1x %%1=================+%2=======O---------x---------- 0:30.0 / 0:50.0"]

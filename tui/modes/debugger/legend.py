@@ -9,7 +9,7 @@ from tui.state import UiState
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
 TIME_BAR_SYMBOLS = [
-    Symbol("2━━", "term.2", "term with a leader"),
+    Symbol("2━━", "term.2", "term with a leader (a star from term 10)"),
     Symbol("▒▒", "warn", "no leader"),
     Symbol("┼ ●", "title", "fault, selected row"),
 ]

@@ -371,6 +371,14 @@ def test_clock_does_not_pass_the_length_of_the_run() -> None:
     assert "35.150 of 35.2 s" in lines(rows)[0]
 
 
+def test_time_bar_does_not_draw_a_high_term_as_its_last_digit() -> None:
+    schedule = ("at 1 isolate follower for 3s",)
+    setup = replace(PARTITIONED, schedule=schedule, injected_bugs=("pre_vote",), keep_going=True)
+    rows = MODES.load_renderer("debugger_time_bar")(finished_debug_run(setup).view, ui_state(), 80, 1)
+    bar = lines(rows)[0].split()[0]
+    assert re.findall(r"[\d★]", bar) == ["1", "★"]
+
+
 def test_blamed_step_shows_the_match_index_of_the_wrong_follower() -> None:
     debugger = Debugger(FAILING, lambda name, data: None)
     answer = debugger.execute("blame")

@@ -15,7 +15,7 @@ from tui.modes.debugger.panes import lifelines, matches, selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit
-from tui.widgets.log_cells import term_style
+from tui.widgets.log_cells import term_mark, term_style
 
 # Built-in nodes start sooner. A later first step means that the clock was set to agree with a lab's event log.
 _STARTUP_MAX_US = 2 * SECOND
@@ -24,8 +24,8 @@ _STARTUP_MAX_US = 2 * SECOND
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the bar, as in ` ▒1━━━┼▒2━●━━ 1.188 of 16.2 s`.
 
-    In the bar, a digit is a leader term, `▒` is a period without a leader, `┼` is a fault, and `●` is the selected
-    step. The text after the bar gives the time of that step and the length of the run.
+    In the bar, a digit or `★` is a leader term, `▒` is a period without a leader, `┼` is a fault, and `●` is the
+    selected step. The text after the bar gives the time of that step and the length of the run.
     """
     branch = view.branch
     if view.is_live and not branch.step_count:  # still loading: the bar would show a run without a leader
@@ -79,7 +79,7 @@ def _draw_bar(branch: Branch, width: int, pattern_text: str) -> tuple[Span, ...]
             line[cell] = ("━", term_style(term)) if term else leaderless
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
         if term and term != before:
-            line[min(width - 1, _column_at(at_us, branch, width) + 1)] = (str(term % 10), term_style(term))
+            line[min(width - 1, _column_at(at_us, branch, width) + 1)] = (term_mark(term), term_style(term))
     fault_times = [external.event.at_us for external in trace.events if isinstance(external.event, FaultBegan)]
     for at_us in matches.match_times(branch, pattern_text) if pattern_text else fault_times:
         line[_column_at(at_us, branch, width)] = ("┼", "title")
