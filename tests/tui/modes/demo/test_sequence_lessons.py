@@ -4,6 +4,7 @@ import re
 from collections import Counter
 
 import pytest
+from msgspec.structs import replace
 
 from scenarios.catalog import load_specs
 from tests.tui.builders import ui_state
@@ -84,3 +85,23 @@ def test_clock_skew_of_a_slowed_run_is_shown_at_normal_speed():
     assert view.runs[BROKEN].scale >= 1.5
     skew_s = float(re.search(r"clock (\S+) s ahead", render(view, BROKEN))[1])
     assert 1.5 < skew_s <= 2  # the measurement falls short by the write's latency
+
+
+@pytest.mark.parametrize(
+    ("slug", "settings"),
+    [
+        ("lock-leak-crash", "ttl=2s   heartbeat=on   owner_token=on"),
+        ("saga-no-compensation", "compensation=on +1"),
+        ("double-refund", "idempotency=on   key=saga+step+kind +1"),
+    ],
+)
+def test_top_row_does_not_pass_off_a_wrong_fix_as_the_whole_fix(slug, settings):
+    top_row = render(load_view(slug), FIXED).splitlines()[0]
+    assert top_row.endswith(f"  {settings}")
+
+
+def test_top_row_names_the_fix_in_a_rehearsal_of_an_older_fixed_variant():
+    view = load_view("gc-false-positive")
+    older = replace(view.runs[FIXED], settings={**view.runs[FIXED].settings, "phi": "8"})
+    top_row = render(replace(view, runs={**view.runs, FIXED: older}), FIXED).splitlines()[0]
+    assert top_row.endswith(" phi=8   on_suspect=mark_down")

@@ -20,7 +20,7 @@ from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import curves, diagram
 from tui.modes.incidents.panes.figure import FIGURE_WIDTH_MIN, render_figure
 from tui.modes.incidents.panes.impact import measure_impact
-from tui.modes.incidents.panes.run_status import VARIANT_LABELS, describe_run_state, notable_settings
+from tui.modes.incidents.panes.run_status import VARIANT_LABELS, SettingLabel, describe_run_state, notable_settings
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
@@ -164,20 +164,49 @@ def _render_answers(view: IncidentView, variant: str, scene: Scene | None, width
     """Say how much harm the run has done, with which settings, and whom the picture follows."""
     text, style = _describe_impact(view, variant, scene.shown if scene else None)
     headline = f" {VARIANT_LABELS[variant]}   {text} "
-    fix = {each.partition("=")[0] for each in view.incident.minimal_fix} if view.incident else set()
-    settings = sorted(notable_settings(view, variant), key=lambda each: (not each.is_changed, each.name not in fix))
-    chips = [(f" {each.name}={each.value} ", "warn+tinted" if each.is_changed else "text+tinted") for each in settings]
+    main, others = _split_settings(view, variant)
+    room = width - width_of([(headline, "")])
+    shown_count = len(main)
+    while shown_count and width_of(_render_main_chips(main, shown_count)) > room:
+        shown_count -= 1
+    kept = _render_main_chips(main, shown_count)
+    chips = [_render_chip(each) for each in others]
     if scene and scene.picture.label:
-        chips.insert(1, (f" following {scene.picture.label} ", "dim"))
+        chips.insert(0, (f" following {scene.picture.label} ", "dim"))
     if scene and scene.whole.scale > 1:  # the picture's times are those of a run at normal speed
         chips.append((f" slowed {scene.whole.scale:g}× ", "dim"))
-    kept: list[Span] = []
+    if shown_count < len(main):
+        chips = []  # a later setting in the place of a main one would seem to be the fix
     for chip in chips:
-        if width_of([(headline, ""), *kept, chip]) < width:
+        if width_of([*kept, chip]) < room:
             kept += [(" ", ""), chip]
-        elif chip[1] != "dim":  # a later setting in its place would seem to be the fix
+        elif chip[1] != "dim":
             break
     return clip([(headline + " " * (width - width_of([(headline, ""), *kept])), style), *kept], width)
+
+
+def _split_settings(view: IncidentView, variant: str) -> tuple[list[SettingLabel], list[SettingLabel]]:
+    """Return the settings that the top row must account for (the changed ones and the fix), and the others."""
+    fix = {each.partition("=")[0] for each in view.incident.minimal_fix} if view.incident else set()
+    settings = sorted(notable_settings(view, variant), key=lambda each: (not each.is_changed, each.name not in fix))
+    if variant == BROKEN and any(each.is_changed for each in settings):
+        fix = set()  # this run is about its changes
+    main_count = max(1, sum(each.is_changed or each.name in fix for each in settings))
+    return settings[:main_count], settings[main_count:]
+
+
+def _render_chip(setting: SettingLabel) -> Span:
+    return f" {setting.name}={setting.value} ", "warn+tinted" if setting.is_changed else "text+tinted"
+
+
+def _render_main_chips(settings: list[SettingLabel], shown_count: int) -> list[Span]:
+    """Count the settings that are not shown, because a part of a fix can be a wrong fix: a TTL without renewal."""
+    chips: list[Span] = []
+    for setting in settings[:shown_count]:
+        chips += [(" ", ""), _render_chip(setting)]
+    if 0 < shown_count < len(settings):
+        chips.append((f"+{len(settings) - shown_count} ", "text+tinted"))
+    return chips
 
 
 def _describe_impact(view: IncidentView, variant: str, run: RunView | None) -> Span:
