@@ -303,3 +303,24 @@ def test_wrong_fix_violates_the_rule_that_it_claims(card: IncidentSpec, fix: Ans
     outcome = real_runs.outcome(card.slug, "broken", fix.settings)
     assert outcome.verdict == "FAIL", outcome
     assert fix.rule in outcome.violations.by_rule, fix.explanation
+
+
+@pytest.mark.parametrize(
+    ("slug", "settings", "harm"),
+    [
+        pytest.param(
+            "rate-limit-bypass",
+            ("limiter=local_fifth", "carol=pinned"),
+            "uses one gateway, and gets only 200 of her 1 000",
+            marks=pytest.mark.exhaustive,
+        ),
+        pytest.param(
+            "election-storm", ("prevote=on", "kill_leader=on"), "the cluster has no leader", marks=pytest.mark.slow
+        ),
+    ],
+)
+def test_figure_shows_the_other_harm_of_a_wrong_fix(slug, settings, harm, real_runs: RealRuns) -> None:
+    run_dir = Path(real_runs.outcome(slug, "broken", settings).run_dir)
+    rows = build_figure(apply_updates(RunView(), load_updates(load_incident(slug).spec, run_dir)))
+    (text,) = ["".join(row.text_parts) for row in rows if row.rule.tone == "harm"]
+    assert text.endswith(harm)

@@ -39,6 +39,8 @@ _LIMIT = re.compile(r"[<>]=? ?(\d+(?:\.\d+)?)\Z")
 _LAYERS = (("#", "term.0"), ("%", "term.1"), ("o", "term.4"), ("=", "term.2"), ("+", "term.3"), (":", "term.5"))
 _MIXED_LAYER = ("@", "text")
 _STEP_MARKS = {"harm": ("✖ ", "bad"), "good": ("✓ ", "good+bold")}
+# By style. The outcome matters most, and a run that has done harm must not show only what went well.
+_MARK_PRIORITIES = {"bad": 0, "good+bold": 1, "cut": 2, "text": 2}
 
 
 def render_charts(
@@ -295,7 +297,8 @@ class _LargeChart:
         for step, at_ns in steps:
             sign, style = _STEP_MARKS.get(step.tone, ("", "text"))
             marks += [(self._find_x(at_ns), sign + step.text, style)] if step.record else []
-        for x, text, style in sorted(marks, key=lambda mark: mark[2] in ("cut", "text")):  # the outcome matters most
+        marks.sort(key=lambda mark: _MARK_PRIORITIES[mark[2]])
+        for x, text, style in marks:
             size = cell_len(text) + 2
             places = [
                 (start, y, label) for start, label in ((x, f"▲ {text}"), (x + 1 - size, f"{text} ▲")) for y in rows
