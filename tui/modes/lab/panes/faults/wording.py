@@ -92,14 +92,19 @@ def summarize_outcome(view: ClusterView, fault: Fault) -> Label:
     tally = view.impact.tallies.get(fault.id, Tally())
     if not tally.total.cost_us:
         return _summarize_harmless(view, fault, tally)
-    summary = summarize_harm(tally.total)
     if not tally.partners:
-        return summary
+        return summarize_harm(tally.alone)
     partners = list_numbers(tally.partners)
+    # The two parts are never added up: "with #2" would blame #2 for harm that was over before #2 began.
+    if tally.alone.cost_us >= tally.shared.cost_us:
+        summary = summarize_harm(tally.alone)
+        short = summary.wordings[-1]
+        return Label((f"{short}, more with {partners}", f"{short} alone", short), summary.style)
     # A long and mild fault would otherwise show the sum of all the outages that occur during it.
-    if tally.alone.cost_us < tally.shared.cost_us and tally.healthy_us >= _REPORT_DELAY_US:
+    if tally.healthy_us >= _REPORT_DELAY_US:
         text = "harm mostly with" if tally.alone.cost_us else "harm only with"
         return Label((f"{text} {partners}", f"{text} others", "shared harm"), "warn")
+    summary = summarize_harm(tally.shared)
     short = summary.wordings[-1]
     return Label((f"{short} with {partners}", f"{short}, shared", "shared harm"), summary.style)
 

@@ -60,6 +60,19 @@ def test_overlapping_faults_share_the_outage():
     assert narrate(view).startswith("Worst: 2.0 s outage, while #1 pause n2 and #2 crash n3 overlapped.")
 
 
+def test_later_fault_is_not_blamed_for_an_earlier_outage():
+    run = Run().begin(1).reject(4).serve(4)
+    view = run.begin(2, "crash n3").serve(2, failed=8).view()
+    assert line_with(draw(view), "#1 ‖").endswith("2.0 s outage alone")
+    assert line_with(draw(view), "▸#2").endswith("16 failed with #1")
+
+
+def test_shared_harm_excludes_what_a_fault_did_alone():
+    run = Run().begin(1).reject(2).begin(2, "crash n3").reject(4).end(1).end(2).serve(8)
+    view = run.begin(3).reject(10).view()
+    assert line_with(draw(view), "#1 ‖").endswith("2.0 s outage with #2")
+
+
 def test_fault_is_not_called_harmless_without_evidence():
     assert line_with(draw(Run().begin(1).serve(1).view()), "▸#1").endswith("measuring…")
     assert line_with(draw(Run().begin(1).serve(6, ok=0).view()), "▸#1").endswith("not measured")
