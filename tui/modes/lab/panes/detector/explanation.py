@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import MS, Micros
+from cluster.faults.plan import LinkFault
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import NodePair
@@ -30,6 +31,9 @@ def explain_reading(view: ClusterView, reading: Reading) -> tuple[str, str]:
         gap = f"{observer} measured {duration(reading.silence_us)} of silence{faults}"
         outcome = "False alarm" if reading.is_suspected else "No alarm"
         return f"{outcome}: {peer} is running, but {gap}. {_compare(reading)}", "warn"
+    if link := _find_bypassed_link(view, reading.pair):
+        blocked = f"The link from {link.source} to {link.target} is blocked"
+        return f"{blocked}, but other nodes relay the heartbeats, so the two still reach each other.", "text"
     usual = f"{observer} gets a heartbeat of {peer} about every {duration(sample.mean_us)}{faults}"
     limit = duration(sample.limit_us())
     if sample.tuning.detector == "timeout":
@@ -102,6 +106,18 @@ def _explain_outage(view: ClusterView, reading: Reading) -> str:
 def _is_one_way(view: ClusterView, pair: NodePair) -> bool:
     sources = {link.source for link in view.plan.links if link.cut and link.source in pair and link.target in pair}
     return len(sources) == 1
+
+
+def _find_bypassed_link(view: ClusterView, pair: NodePair) -> LinkFault | None:
+    """Return the blocked link of a connected pair, or else any blocked link if all nodes are running and connected."""
+    blocked = [link for link in view.plan.links if link.cut]
+    for link in blocked:
+        if link.source in pair and link.target in pair:
+            return link
+    is_separated = bool(view.connectivity and view.connectivity[-1].separated)
+    if not blocked or is_separated or any(node.process != "up" for node in view.nodes.values()):
+        return None
+    return blocked[0]
 
 
 def _compare(reading: Reading) -> str:
