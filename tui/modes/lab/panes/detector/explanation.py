@@ -22,7 +22,8 @@ def explain_reading(view: ClusterView, reading: Reading) -> tuple[str, str]:
     if obstacle := explain_obstacle(view, reading):
         return obstacle, "warn"
     if reading.cause is not SuspicionCause.FALSE:
-        return f"{_explain_outage(view, reading)} {_compare(reading)}", "warn"
+        remark = _explain_delay(reading) if reading.is_delayed else _compare(reading)
+        return f"{_explain_outage(view, reading)} {remark}", "warn"
     observer, peer = reading.pair
     sample = reading.sample
     end_us = reading.ended_us or sample.lab_us
@@ -101,6 +102,12 @@ def _explain_outage(view: ClusterView, reading: Reading) -> str:
     if reading.is_suspected:
         return f"{outage}, {suspicion}."
     return f"{outage}. {observer} trusts it until the silence reaches {duration(reading.sample.limit_us())}."
+
+
+def _explain_delay(reading: Reading) -> str:
+    sample = reading.sample
+    delay_ms = reading.suspected_after_us[sample.tuning.detector] // MS - sample.limit_us() // MS
+    return f"{reading.pair.observer}'s own pause delayed the suspicion by {duration(delay_ms * MS)}."
 
 
 def _is_one_way(view: ClusterView, pair: NodePair) -> bool:

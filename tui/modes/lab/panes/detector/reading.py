@@ -42,6 +42,7 @@ class Reading(NamedTuple):
         suspected_after_us: For each detector that suspected the peer, the silence at which it did so.
         cause: The peer's real state, which is `FALSE` if it was running and reachable.
         ended_us: The lab time of the heartbeat that ended the silence, or 0.
+        is_delayed: Whether the observer's own pause made it suspect the peer well after the limit.
     """
 
     pair: NodePair
@@ -50,6 +51,7 @@ class Reading(NamedTuple):
     suspected_after_us: dict[str, Micros]
     cause: SuspicionCause
     ended_us: Micros = 0
+    is_delayed: bool = False
 
     @property
     def is_suspected(self) -> bool:
@@ -148,12 +150,25 @@ def _read_silence(view: ClusterView, pair: NodePair, history: PairHistory, silen
     if outage := find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us):
         cause = CAUSE_BY_OUTAGE[outage.kind]
     verdict = _find_suspicion(view, pair, silence.start_us, silence.end_us)
+    is_delayed = False
     if verdict is not None and sample.tuning.detector in suspected_after_us:
         cause = verdict.cause or cause
-        # Within a gossip round, the difference is only a late timer. Beyond that, the settings have changed since.
+        # Within a gossip round, the difference is only a late timer. Beyond that, it is worth showing.
         if abs(verdict.silence_us - sample.limit_us()) > sample.tuning.interval_us:
             suspected_after_us[sample.tuning.detector] = verdict.silence_us
-    return Reading(pair, sample, silence.length_us, suspected_after_us, cause)
+            is_delayed = _is_delayed_by_pause(view, pair, sample, verdict)
+    return Reading(pair, sample, silence.length_us, suspected_after_us, cause, is_delayed=is_delayed)
+
+
+def _is_delayed_by_pause(view: ClusterView, pair: NodePair, sample: PeerSample, verdict: ClassifiedSuspicion) -> bool:
+    """Return whether a suspicion came after the limit, and neither new settings nor a clock fault can be the reason."""
+    if verdict.silence_us < sample.limit_us() or not view.nodes[pair.observer].last_pause_us:
+        return False
+    if view.tuning_at(verdict.at_us - verdict.silence_us) != sample.tuning:
+        return False
+    end_us = lab_us(view, verdict.at_us)
+    disturbances = list_disturbances(view, pair, end_us - verdict.silence_us, end_us)
+    return not any(each.command.startswith(CLOCK_FAULTS) for each in disturbances)
 
 
 def _find_suspicion(view: ClusterView, pair: NodePair, start_us: Micros, end_us: Micros) -> ClassifiedSuspicion | None:

@@ -136,6 +136,23 @@ def test_observer_pauses_are_named_while_it_runs_and_while_it_is_paused():
         assert "n3 is silent beyond the limit, but n1's own pauses suspend detection" in read_screen(lab)
 
 
+def test_late_suspicion_names_the_pause_that_delayed_it():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("crash n2", 0.2)
+    lab.run("pause n1 1s", 20)
+    screen = read_screen(lab, N2_AT_N1)
+    delay_ms = int(re.search(r"SUSPECTED at (\d+) ms", screen)[1]) - read_limit_ms(screen)
+    assert f"n1's own pause delayed the suspicion by {delay_ms} ms." in screen
+
+
+def test_suspicion_under_new_settings_is_not_blamed_on_an_earlier_pause():
+    lab = SimulatedLab(1, nodes=3, detector="cassandra")
+    lab.run("pause n1 1s", 3)
+    lab.run("crash n2", 1)
+    lab.run("tune detector akka", 10)
+    assert "n1 is right to suspect it. A 1.0 s timeout" in read_screen(lab, N2_AT_N1)
+
+
 def test_restarted_observer_shows_its_grace_period():
     lab = SimulatedLab(1, nodes=3)
     lab.run("crash n3", 2)
