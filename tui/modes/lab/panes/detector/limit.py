@@ -84,6 +84,9 @@ def _render_title(view: ClusterView, ui: UiState, reading: Reading, width: int) 
         when = f"  {age_us // SECOND} s ago" if age_us >= SECOND else "  just now"
     title = ((f"WHY {observer} {verb} {peer}", "heading"), (when, "warn"))
     caption = ("time since last heartbeat →", "dim")
+    for fault in view.plan.nodes:
+        if fault.node == observer and fault.drift != 1:  # the silence then differs from the age of its cause
+            caption = (f"{observer}'s clock runs at {fault.drift:g}× →", "warn")
     if is_in_debugger(ui):
         return render_rule(title, width, (caption,))
     key: Row = (("tab", "key"), (" 4 detectors", "dim"))

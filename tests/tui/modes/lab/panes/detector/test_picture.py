@@ -153,6 +153,16 @@ def test_suspicion_under_new_settings_is_not_blamed_on_an_earlier_pause():
     assert "n1 is right to suspect it. A 1.0 s timeout" in read_screen(lab, N2_AT_N1)
 
 
+def test_silence_on_a_drifting_clock_is_labeled():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("drift n1 2", 1)
+    lab.run("crash n2", 3)
+    screen = read_screen(lab, N2_AT_N1)
+    assert "n1's clock runs at 2×" in screen
+    assert float(re.search(r"silent for (\S+) s", screen)[1]) > 5
+    assert "clock runs" not in read_screen(lab, ui_state(screen="detector", observer_node="n3", selected_node="n2"))
+
+
 def test_restarted_observer_shows_its_grace_period():
     lab = SimulatedLab(1, nodes=3)
     lab.run("crash n3", 2)
