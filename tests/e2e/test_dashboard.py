@@ -369,7 +369,7 @@ def test_run_is_reenacted_and_saved_and_a_killed_dashboard_leaves_no_worker(
     t.until("LIVE", QUORUM_OF_THREE)
 
     script = runtime / "saved.txt"
-    t.press("S", "C-u")
+    t.press("S")
     t.type_line(str(script))
     t.wait_for(lambda: script.exists() and "pause leader for" in script.read_text())
     assert "crash" not in script.read_text()

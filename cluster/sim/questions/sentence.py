@@ -125,7 +125,7 @@ def _describe_time(measure: Measure, happens: str, never: str) -> str:
         return f"{happens} {_format_runs(measure)}"
     if not before:
         return f"{happens} for about {format_duration(after)}"
-    return f"{happens} for {format_duration(after)} instead of {format_duration(before)} (medians)"
+    return f"{happens} for {format_duration(after)} instead of {format_duration(before)} (medians of the reruns)"
 
 
 def _describe_outage(outage: Measure) -> str:

@@ -133,20 +133,20 @@ class ReenactmentController(Controller):
     # ---- the script -------------------------------------------------------------------------------------------------
 
     def _ask_for_file(self) -> None:
-        names = (f"run-{number}.txt" for number in count(1))
-        unused = next(name for name in names if not os.path.lexists(name))
-        preview = hints("Saves this run's commands and their times. enter save · esc cancel")
-        self._store.dispatch(r.PromptOpened(Prompt(_FILE_PROMPT, "save script as", unused, preview)))
+        preview = hints(f"Type a file name, or press enter for {_find_unused_name()}. esc cancel")
+        self._store.dispatch(r.PromptOpened(Prompt(_FILE_PROMPT, "save this run's commands as", preview=preview)))
 
     def _handle_file_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key != "enter":
             self._store.dispatch(r.PromptKeyTyped(key, character))
-        elif name := prompt.value.strip():
-            self._store.dispatch(r.PromptClosed())
-            self._dashboard.run_in_background(self._save_script(os.path.expanduser(name)), "save script")
+            return
+        name = prompt.value.strip() or _find_unused_name()
+        self._store.dispatch(r.PromptClosed())
+        self._dashboard.run_in_background(self._save_script(os.path.expanduser(name)), "save script")
 
     async def _save_script(self, name: str) -> None:
-        script = await asyncio.to_thread(_read_script, self._find_recording(), self._store.view.latest_event_us)
+        now_us = self._store.view.latest_event_us
+        script = await asyncio.to_thread(_read_script, self._find_recording(), now_us, name)
         try:
             write_new_file(Path(name), script.encode())
         except FileExistsError as error:
@@ -156,6 +156,11 @@ class ReenactmentController(Controller):
         self._dashboard.show_toast(f"saved {name}: its first line has the command that runs it")
 
 
-def _read_script(path: str, now_us: Micros) -> str:
+def _find_unused_name() -> str:
+    names = (f"run-{number}.txt" for number in count(1))
+    return next(name for name in names if not os.path.lexists(name))
+
+
+def _read_script(path: str, now_us: Micros, file_name: str) -> str:
     with closing(Recording(path)) as recording:
-        return format_script(read_events(recording, now_us))
+        return format_script(read_events(recording, now_us), file_name)

@@ -187,8 +187,10 @@ async def test_script_is_saved_and_never_replaces_a_file(replay, tmp_path):
     async with replay() as (app, pilot):
         await pilot.press("S", "enter")
         await until(pilot, lambda: toasts(app))
-        assert "at 0.700 pause n4 for 50ms" in (tmp_path / "run-2.txt").read_text()
-        await pilot.press("S", "ctrl+u", *"run-1.txt", "enter")
+        first, *_, last = (tmp_path / "run-2.txt").read_text().splitlines()
+        assert first.endswith("--script run-2.txt")
+        assert last == "at 0.700 pause followers.1 for 50ms  # was pause n4 for 50ms"
+        await pilot.press("S", *"run-1.txt", "enter")
         await until(pilot, lambda: len(toasts(app)) == 2)
         assert toasts(app)[1].startswith("run-1.txt already exists")
         assert (tmp_path / "run-1.txt").read_text() == "mine"
