@@ -38,6 +38,7 @@ _SUBSCRIPTION = re.compile(rb"[ps]?(?:un)?subscribe")
 _ROUTINE = ("AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "QUIT", "READONLY", "SELECT")
 _FRAMING = ("DISCARD", "MULTI", "UNWATCH", "WATCH")
 _BLOCKING = re.compile(r"B[LRZ]M?(?:POP|MOVE)\w*|XREAD\w*|WAIT\w*")
+_RETURNING_WRITE = re.compile(r"GET|POP|MOVE")  # the other writes return a count or a status
 # In their shapes, a script or a subcommand follows the name.
 _TWO_WORD_NAME = re.compile(
     r"EVAL\w*|FCALL\w*|ACL|CLUSTER|CONFIG|DEBUG|FUNCTION|MEMORY|OBJECT|PUBSUB|SCRIPT|SENTINEL|SLOWLOG|XGROUP|XINFO"
@@ -78,6 +79,7 @@ class RedisDecoder:
         self.fates = RedisFates(reporter)
         self._pending = deque[_Pending]()
         self._queued: list[str] | None = None  # the distinct shapes since MULTI
+        self._queued_secret_name = ""  # of a command since MULTI that returns stored data
         self._is_subscribed = False  # in RESP2, where a published message looks like a reply
         self._confirmations = 0  # of the oldest pending command, which gets one for each channel
 
@@ -118,9 +120,20 @@ class RedisDecoder:
             is_framing=name in _FRAMING or self._queued is not None,  # a queued command runs only with its `EXEC`
             blocks="yes" if _BLOCKING.fullmatch(name) else "no",
         )
-        secret_name = "secret" if name == "ACL" else next(filter(is_secret_name, text.split()), "")
+        secret_name = self._track_secret_name(name, text)
         self._pending.append(_Pending(request, name.lower().encode(), total - 1, secret_name))
         return True
+
+    def _track_secret_name(self, name: str, text: str) -> str:
+        """Return the word that marks a command's reply as a secret. The reply to a queued one comes with `EXEC`."""
+        secret_name = "secret" if name == "ACL" else next(filter(is_secret_name, text.split()), "")
+        if name == "EXEC":
+            secret_name = secret_name or self._queued_secret_name
+        if not self._queued:
+            self._queued_secret_name = ""
+        elif secret_name and (find_access(name) != "write" or _RETURNING_WRITE.search(name)):
+            self._queued_secret_name = secret_name
+        return secret_name
 
     def read_server(self, stream: Stream) -> Reading[None]:
         while True:

@@ -1,6 +1,7 @@
 """Which arguments of a Redis command are masked."""
 
 from cluster.net.decoding.redis_commands import describe_command
+from tests.cluster.net.decoding.conversations import Recorder, resp
 
 
 def test_only_the_values_of_a_secret_key_or_field_are_masked():
@@ -27,3 +28,16 @@ def test_only_the_values_of_a_secret_key_or_field_are_masked():
 def test_script_argument_and_random_field_of_a_secret_key_are_masked():
     assert describe_command(b"FCALL f 2 token:U1 n made-up".split())[0] == "FCALL f token:U1 n ***"
     assert describe_command([b"HGET", b"tokens", b"a7" * 16])[0] == "HGET tokens ***"
+
+
+def test_secret_field_that_is_read_in_a_transaction_is_masked_in_its_result():
+    recorder = Recorder()
+    for command, result in (
+        ("HGET user:1 password", "[***]"),
+        ("HGET user:1 name", "[ann]"),
+        ("HGETDEL user:1 FIELDS 1 password", "[***]"),
+        ("HMSET user:1 password made-up", "[ann]"),
+    ):
+        sent = resp("MULTI") + resp(*command.split()) + resp("EXEC")
+        records = recorder.talk(sent, b"+OK\r\n+QUEUED\r\n" + resp("ann"))
+        assert records[-1].result == result
