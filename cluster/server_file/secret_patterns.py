@@ -19,6 +19,7 @@ _FIELD_VALUE = re.compile(
 )
 # `eyJ` starts JSON in base64, such as a JWT, whose fields cannot be checked.
 _BARE_SECRET = re.compile(r"\beyJ[\w.+/=-]{8,}|(?<=\b[Bb]earer\s)[\w.~+/=-]+|SCRAM-SHA-256\$\S+")
+_PRIVATE_KEY = re.compile(r"(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----)(?:(?!-----END ).)+")
 # Plain, or grouped as on a card, and not a part of a word, a decimal fraction or a UUID. In a form, `+` is a space.
 _CARD_CANDIDATE = re.compile(
     r"""(?x) (?<!\w) (?<!\w[.-]) [2-6][0-9]{3}
@@ -51,6 +52,7 @@ def mask_secrets(text: str) -> str:
     text = _CARD_CANDIDATE.sub(_mask_card, text)
     if text.isalnum():  # most values, for which the patterns would take most of the decoder's time
         return text
+    text = _PRIVATE_KEY.sub(rf"\1{MASK}", text)
     parts, end = [], 0
     for field in _FIELD.finditer(text):
         if field.start() >= end and is_secret_name(field["name"]):
