@@ -15,7 +15,7 @@ from cluster.net.decoding.postgres_types import convert_to_text, decode_bytea
 from cluster.net.decoding.sql import describe_statement
 from cluster.net.decoding.sql_steps import NAME_BYTES_MAX, Step
 from cluster.net.decoding.stream import Reading, Stream
-from cluster.net.decoding.values import VALUE_CHARS_MAX, format_value, shorten
+from cluster.net.decoding.values import VALUE_CHARS_MAX, format_value, qualify_column, shorten
 from cluster.server_file.passwords import MASK
 from cluster.text.phrases import format_count
 
@@ -321,10 +321,10 @@ def _format_row(execution: _Execution, message: _Message) -> str:
     # An expression's column has no telling name, so a lone value also goes by the names in its expression.
     selected = re.match(r"(?i)select\s.*?(?=\sfrom\s|$)", portal.description.text)
     context = selected[0] if selected and len(values) == 1 else ""
-    shown = [
-        "NULL" if value is None else format_value(decode_bytea(value), f"{name} {context}")
-        for value, (name, _) in zip(values[:_COLUMNS_MAX], portal.columns, strict=False)
-    ]
+    shown = []
+    for value, (column, _) in zip(values[:_COLUMNS_MAX], portal.columns, strict=False):
+        name = qualify_column(portal.description.subject, column)
+        shown.append("NULL" if value is None else format_value(decode_bytea(value), f"{name} {context}"))
     if column_count > len(shown):
         shown.append("…")
     return shorten(", ".join(shown), VALUE_CHARS_MAX)

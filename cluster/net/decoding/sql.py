@@ -12,7 +12,7 @@ from cluster.net.decoding.postgres_types import decode_bytea
 from cluster.net.decoding.sql_steps import Step, find_access, list_steps
 from cluster.net.decoding.sql_subjects import Subject, find_subject
 from cluster.net.decoding.sql_tokens import SLOT, Token, split_as_in_old_repros, split_tokens
-from cluster.net.decoding.values import format_value, is_secret_name, is_whole, remove_ids
+from cluster.net.decoding.values import format_value, is_secret_name, is_whole, qualify_column, remove_ids
 from cluster.telemetry.traffic import RequestAccess
 
 _INSERTED_COLUMNS = re.compile(r"(?is)\s*insert\s+into\s[^(]+\(([^()]*)\)\s*values\b")
@@ -118,7 +118,7 @@ def _parse(sql: str, is_cut: bool) -> _Parsed:
     tokens = split_tokens(sql)
     parts = _remove_values(tokens)
     outline = _build_outline(parts, is_cut)
-    slots = list(enumerate(_list_slots(tokens, [part.strip('"') for part in parts])))
+    slots = list(enumerate(_list_slots(tokens, [part.strip('"') for part in parts], outline.subject.table)))
     del slots[_END_VALUES_MAX:-_END_VALUES_MAX]
     old_shape = ""
     if old_tokens := split_as_in_old_repros(sql):
@@ -155,7 +155,7 @@ def _build_shape(template: str) -> str:
     return remove_ids(shape) if _NUMBERED_NAMES.match(shape) else shape
 
 
-def _list_slots(tokens: Sequence[Token], parts: Sequence[str]) -> Iterator[_Slot]:
+def _list_slots(tokens: Sequence[Token], parts: Sequence[str], table: str) -> Iterator[_Slot]:
     """Yield each value with its column. A string of an unknown column is a secret if the statement names any secret."""
     fallback = " ".join(dict.fromkeys(filter(is_secret_name, parts)))
     insert = _INSERTED_COLUMNS.match("".join(parts))
@@ -174,4 +174,4 @@ def _list_slots(tokens: Sequence[Token], parts: Sequence[str]) -> Iterator[_Slot
                 name = compared[1] if compared else "" if kind == "number" else fallback
             if kind == "string":
                 text = re.sub(r"^(?:[eE]?'|\$\w*\$)|(?:'|\$\w*\$)$", "", text)
-            yield _Slot(kind, text, name)
+            yield _Slot(kind, text, qualify_column(table, name))

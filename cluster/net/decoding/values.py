@@ -10,12 +10,13 @@ from cluster.net.decoding.binary import Mark, Token, read_printable_runs, read_s
 from cluster.server_file.passwords import MASK
 from cluster.server_file.secret_patterns import is_secret, is_secret_name, mask_secrets
 
-__all__ = ["VALUE_CHARS_MAX", "format_value", "is_secret_name", "is_whole", "remove_ids", "shorten"]
+__all__ = ["VALUE_CHARS_MAX", "format_value", "is_secret_name", "is_whole", "qualify_column", "remove_ids", "shorten"]
 
 VALUE_CHARS_MAX: Final = 120  # a small JSON document
 _SCANNED_CHARS_MAX = 2048  # bounds the time for one value; Celery's arguments come after about 600
 _JOB_CHARS_MAX = 170  # a task's name, its arguments and a UUID
 _ARGUMENTS_CHARS_MAX = 60
+_GENERIC_COLUMNS = ("key", "value", "hash", "code")
 
 # The fields that identify a job or a record, in the spellings of Celery, Dramatiq, Sidekiq and most APIs.
 _IDENTIFYING_FIELD = re.compile(
@@ -45,6 +46,13 @@ def shorten(text: str, limit: int) -> str:
 def is_whole(value: str) -> bool:
     """Return whether a formatted value lacks nothing. Whatever is left out of a value must leave one of these marks."""
     return not any(mark in value for mark in ("…", MASK, "<binary"))
+
+
+def qualify_column(table: str, column: str) -> str:
+    """Return the name that decides whether a column is secret. In `authtoken_token (key, user_id)`, only `key` is."""
+    if column.strip().lower() in _GENERIC_COLUMNS:
+        return f"{table} {column}"
+    return column
 
 
 def format_value(data: bytes, name: str = "") -> str:

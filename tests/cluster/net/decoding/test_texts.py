@@ -9,7 +9,19 @@ import uuid
 
 import pytest
 
-from tests.cluster.net.decoding.conversations import CLIENT, SECRET, STARTUP, decode, pg, post, resp
+from tests.cluster.net.decoding.conversations import (
+    CLIENT,
+    READY,
+    SECRET,
+    STARTUP,
+    Recorder,
+    decode,
+    pg,
+    pg_columns,
+    pg_values,
+    post,
+    resp,
+)
 
 
 def query(sql):
@@ -79,6 +91,15 @@ def test_values_beside_a_secret_remain():
     sql = "UPDATE t SET password = {}, fencing_token = 33 WHERE author = 'ann' LIMIT 1"
     assert decode_request(query(sql.format("'x'"))).text == sql.format("'***'")
     assert decode_request(post("/a", "password=x&order=7")).text == "POST /a password=***&order=7"
+
+
+@pytest.mark.parametrize(("table", "shown"), [("authtoken_token", "***"), ("settings", SECRET)])
+def test_generic_column_is_a_secret_if_its_table_is_named_like_one(table, shown):
+    sql = "INSERT INTO {} (user_id, key) VALUES ('U1', '{}') RETURNING user_id, key"
+    row = pg_columns(user_id=25, key=25) + pg("D", pg_values(b"U1", SECRET.encode()))
+    [record] = Recorder().talk(query(sql.format(table, SECRET)), READY + row + pg("C", "INSERT 0 1") + READY)
+    assert record.text == sql.format(table, shown)
+    assert record.result == f"INSERT 0 1: U1, {shown}"
 
 
 def test_long_request_keeps_what_identifies_it():
