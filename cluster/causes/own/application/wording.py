@@ -52,7 +52,9 @@ def build_response_arrow(request: RequestRecord, at_s: float, name: Callable[[st
         text = result or "answered"
         command = request.text.partition(" ")[0]
         # Other rows can separate a result, such as `1`, from its request.
-        longer_texts = () if text.startswith(command) else (f"{command} → {text}",)
+        longer_texts: tuple[str, ...] = () if text.startswith(command) else (f"{command} → {text}",)
+        if result != request.result and has_id(result, followed_id) and not request.is_error:
+            longer_texts += (f"{command} → … {followed_id} …",)  # this says more than the pieces of a pickled job
         return Step(at_s, text, sender, receiver, tone, longer_texts=longer_texts, is_response=True)
     if request.loss == "connection" and result:  # the caller has given up, so the network is not to blame
         return Step(at_s, f"never read: {result}", sender, receiver, is_blocked=True, is_response=True)

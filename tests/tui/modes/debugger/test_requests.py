@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.causes.debugger import ReadOnlyDebugger
+from cluster.causes.own.application.wording import build_response_arrow
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.telemetry.view import ClusterView
 from tests.cluster.causes.own.application_runs import NAMES, RECORDING, build_run, request
@@ -41,6 +42,11 @@ def test_pipelined_result_shares_the_row_of_its_request():
     assert "[bold]" in first
     assert "\x1b" not in first
     assert "GET b → two" in second
+
+
+def test_short_arrow_of_a_long_result_has_its_command_and_the_id():
+    pop = request(1, "worker redis", "BRPOP mail 1", 1, 400, "[huey.redis.mail, <binary app.welcome 3 1 U111 0>]")
+    assert build_response_arrow(pop, 0.4, str, "U111").longer_texts[-1] == "BRPOP → … U111 …"
 
 
 @pytest.mark.exhaustive
