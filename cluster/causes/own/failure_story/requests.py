@@ -15,7 +15,7 @@ from cluster.causes.own.failure_story.processes import quote_log
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.request_choice import HANDLING_US, Link, RequestChoice
 from cluster.causes.own.failure_story.request_context import list_lockout
-from cluster.causes.own.failure_story.request_ids import find_trail, has_id
+from cluster.causes.own.failure_story.request_ids import LONG_ID, find_trail, has_id
 from cluster.causes.own.failure_story.request_races import Race
 from cluster.causes.own.failure_story.request_remarks import describe_coverage, describe_missing
 from cluster.causes.own.failure_story.request_wording import SLOW_US, describe_exchange, describe_fate
@@ -111,8 +111,10 @@ class RequestStory:
     def _has_passed_id(self, giver: RequestRecord, taker: RequestRecord) -> bool:
         if _is_next_step(taker, giver):
             return False
-        word = self.trail.id
-        return has_id(giver.text, word) and has_id(taker.result, word) and not has_id(taker.text, word)
+        for word in (self.trail.id, *LONG_ID.findall(taker.result)):  # a queue may hold only the job's UUID
+            if has_id(giver.text, word) and has_id(taker.result, word) and not has_id(taker.text, word):
+                return True
+        return False
 
     def _has_waited(self, request: RequestRecord, meanwhile: Sequence[RequestRecord]) -> bool:
         """Return whether a later event may have decided the result, as an `RPUSH` does for a waiting `BLPOP`."""

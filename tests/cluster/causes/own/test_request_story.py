@@ -74,6 +74,14 @@ def test_result_follows_the_request_that_produced_it(popped_s, pushed_s):
     assert [(line.request, line.at_us) for line in lines] == [(push, push.sent_us), (pop, pop.ended_us)]
 
 
+def test_result_with_only_the_jobs_uuid_follows_the_request_that_stored_the_job():
+    store = build(2, f"HSET job {JOB} 102")
+    pop = build(1, "BLPOP queue 0", JOB, source="worker", connection=2, sent_us=store.sent_us - 300_000)
+    pop = replace(pop, ended_us=store.sent_us + 1_000)
+    lines, _ = open_story([pop, store]).describe_all([strike(pop)])
+    assert [(line.request, line.at_us) for line in lines] == [(store, store.sent_us), (pop, pop.ended_us)]
+
+
 def test_writes_that_overlap_only_by_latency_keep_their_order():
     first = build(1, "SET stock 102", ended_us=SECOND + 16_000)
     second = build(2, "SET stock 102", source="worker", connection=2, sent_us=SECOND + 14_000, ended_us=SECOND + 20_000)
