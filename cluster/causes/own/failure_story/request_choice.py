@@ -119,6 +119,10 @@ class RequestChoice:
         extras = [*self._list_casualties(fault)[-1:], *later[:_UNNAMED_MAX]]
         if self._has_struck_other_work(fault):
             return extras + earlier[-_UNNAMED_MAX:]
+        if self.rate(fault) is Link.STRUCK_TRAIL:
+            # The last moves between shared lists show where the job was: in no list, or among the started jobs.
+            moves = [each for each in earlier if each.item == each.subject]
+            extras += moves[-_UNNAMED_MAX:]
         if self.is_interrupted_by(fault) or self.rate(fault) <= Link.ENDED_TRAIL:
             return extras  # the requests with the ID already show what the fault did
         return [*extras, *list_around(self._requests, fault)]

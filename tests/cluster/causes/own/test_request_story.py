@@ -101,6 +101,19 @@ def test_fault_is_linked_to_the_id_through_its_jobs_uuid():
     assert [choice.rate(strike(each)) for each in requests[2:]] == [Link.STRUCK_WRITE, Link.STRUCK_TRAIL, Link.NONE]
 
 
+def test_story_shows_the_lists_that_a_job_left_and_joined_before_a_crash():
+    requests = [
+        build(1, f"HSET job:{JOB} 102", subject="job:?"),
+        build(2, f"RPUSH queue {JOB}"),
+        build(3, "LPOP queue", JOB),
+        build(4, f"ZADD started 0 {JOB}"),
+        build(5, f"HSET job:{JOB} heartbeat", subject="job:?"),
+        build(6, f"PERSIST job:{JOB}", subject="job:?"),
+    ]
+    chosen = open_story(requests).choice.choose([strike(requests[-1], "crash")])
+    assert [each.text.split()[0] for each in chosen] == ["HSET", "LPOP", "ZADD", "PERSIST"]
+
+
 @pytest.mark.parametrize(
     ("read", "write", "is_race"),
     [
