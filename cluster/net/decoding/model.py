@@ -17,6 +17,7 @@ TEXT_CHARS_MAX: Final = 240  # more than a screen shows, so that a search for an
 _TAIL_CHARS_MAX: Final = 110  # of a text that is too long; its start gets the rest
 # Timestamps and empty fields identify nothing, and RQ has ten of them before a job's arguments.
 _FILLER = re.compile(r'\b\d{4}-\d\d-\d\d[T ]\d\d:[\d:.+Z-]+|(?<= )[a-z_]+ ""(?: [a-z_]+ "")*')
+_DOCUMENT_START = re.compile(r'(?<![:,]) \{"')  # not of a nested one
 PENDING_MAX: Final = 10_000  # bulk loaders pipeline thousands of requests
 
 # How a server has responded:
@@ -167,15 +168,23 @@ def _cut_middle(text: str) -> str:
         return text
     head_chars = TEXT_CHARS_MAX - _TAIL_CHARS_MAX - len(" … ")
     tail_start = len(text) - _TAIL_CHARS_MAX
-    where = max(text.rfind(" WHERE "), text.rfind(" where "))
-    if 0 <= where < head_chars:
+    telling_start = _find_telling_start(text)
+    if 0 <= telling_start < head_chars:
         return shorten(text, TEXT_CHARS_MAX)
-    if where >= 0:
-        tail_start = min(tail_start, where)
+    if telling_start >= 0:
+        tail_start = min(tail_start, telling_start)
     # Cut between words if possible, because a part of one ID can look like another.
-    head = re.sub(r"\w{1,40}$", "", text[:head_chars]).rstrip()
-    tail = re.sub(r"^\w{0,40}[\s,]*", "", text[tail_start:])
+    head = re.sub(r"[\w-]{1,40}$", "", text[:head_chars]).rstrip()
+    tail = re.sub(r"^[\w-]{0,40}[\s,]*", "", text[tail_start:])
     return shorten(f"{head} … {tail}", TEXT_CHARS_MAX)
+
+
+def _find_telling_start(text: str) -> int:
+    """Return where a statement's conditions or a shortened job begin, or -1. Such a job has its arguments first."""
+    where = max(text.rfind(" WHERE "), text.rfind(" where "))
+    if where < 0 and text.endswith(", …}"):
+        return max((job.start() for job in _DOCUMENT_START.finditer(text)), default=-1)
+    return where
 
 
 def check_backlog(pending: Sized) -> None:

@@ -109,6 +109,14 @@ def test_long_request_keeps_what_identifies_it():
     assert decode_request(query(f"SELECT {columns} FROM t WHERE id = 7")).text == "SELECT t.c0, … FROM t WHERE id = 7"
 
 
+def test_job_after_many_script_arguments_keeps_its_own_arguments():
+    worker, job_id, message_id = (str(uuid.UUID(int=number)) for number in range(3))
+    job = json.dumps({"actor_name": "refund", "args": ["F107"], "redis_message_id": job_id, "message_id": message_id})
+    start = f"EVALSHA fdacc35 1 dramatiq enqueue 1700000004290 default {worker} 60000 604800000 0 3996"
+    text = decode_request(resp(*start.split(), job_id, job)).text
+    assert ' 3996 … {"actor_name": "refund", "args": ["F107"], ' in text
+
+
 def test_only_setup_and_health_checks_are_routine():
     routine = [query("select 1"), query("SET x = 1"), resp("PING"), b"GET /healthz HTTP/1.1\r\n\r\n"]
     work = [query("select 1 from t"), query("SET x = 1; DELETE FROM t"), resp("SET", "k", "v"), post("/ready", "")]
