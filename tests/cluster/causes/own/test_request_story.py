@@ -103,15 +103,15 @@ def test_fault_is_linked_to_the_id_through_its_jobs_uuid():
 
 def test_story_shows_the_lists_that_a_job_left_and_joined_before_a_crash():
     requests = [
-        build(1, f"HSET job:{JOB} 102", subject="job:?"),
-        build(2, f"RPUSH queue {JOB}"),
-        build(3, "LPOP queue", JOB),
+        build(1, "BLPOP queue", JOB, ended_us=3 * SECOND + 1),
+        build(2, f"HSET job:{JOB} 102", subject="job:?"),
+        build(3, f"RPUSH queue {JOB}"),
         build(4, f"ZADD started 0 {JOB}"),
         build(5, f"HSET job:{JOB} heartbeat", subject="job:?"),
         build(6, f"PERSIST job:{JOB}", subject="job:?"),
     ]
     chosen = open_story(requests).choice.choose([strike(requests[-1], "crash")])
-    assert [each.text.split()[0] for each in chosen] == ["HSET", "LPOP", "ZADD", "PERSIST"]
+    assert [each.text.split()[0] for each in chosen] == ["BLPOP", "HSET", "ZADD", "PERSIST"]
 
 
 @pytest.mark.parametrize(
