@@ -7,7 +7,7 @@ from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.request_choice import Link
 from cluster.causes.own.failure_story.request_races import list_races
-from cluster.causes.own.failure_story.request_wording import abridge
+from cluster.causes.own.failure_story.request_wording import abridge, label_request
 from cluster.causes.own.failure_story.requests import RequestStory
 from cluster.causes.own.failure_story.suspects import Fault
 from cluster.core.types import SECOND
@@ -140,6 +140,12 @@ def test_outage_in_which_a_job_gives_up_is_linked_without_a_failed_request():
     requests = [build(1, "POST /charges 101", target="bank"), build(3, "LPOP jobs", "102"), build(4, "SADD dead 102")]
     outages = [Fault(StoryLine(2 * SECOND, "fault", (node,), ""), "crash", 5 * SECOND) for node in ("bank", "cache")]
     assert list(map(open_story(requests).choice.rate, outages)) == [Link.ENDED_TRAIL, Link.NONE]
+
+
+@pytest.mark.parametrize(("argument", "label"), [("ack", "EVALSHA jobs ack"), ("ab12", "EVALSHA jobs")])
+def test_label_of_a_script_has_its_operation(argument, label):
+    call = build(1, f"EVALSHA fdacc35 jobs {argument} 7", shape="EVALSHA fdacc35 jobs", subject="jobs", access="call")
+    assert label_request(call, "") == label
 
 
 def test_shortened_text_keeps_the_id_and_cuts_no_other_one():
