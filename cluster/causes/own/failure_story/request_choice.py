@@ -120,9 +120,8 @@ class RequestChoice:
         if self._has_struck_other_work(fault):
             return extras + earlier[-_UNNAMED_MAX:]
         if self.rate(fault) is Link.STRUCK_TRAIL:
-            # The last moves between shared lists show where the job was: in no list, or among the started jobs.
-            moves = [each for each in earlier if each.item == each.subject]
-            moves.sort(key=lambda each: each.ended_us)  # a blocking pop is sent before the push that it receives
+            # The victim's last writes to shared lists show where the job was: in none, or among the started jobs.
+            moves = [each for each in earlier if each.item == each.subject and each.source in fault.line.nodes]
             extras += moves[-_UNNAMED_MAX:]
         if self.is_interrupted_by(fault) or self.rate(fault) <= Link.ENDED_TRAIL:
             return extras  # the requests with the ID already show what the fault did

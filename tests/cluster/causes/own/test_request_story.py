@@ -105,7 +105,7 @@ def test_story_shows_the_lists_that_a_job_left_and_joined_before_a_crash():
     requests = [
         build(1, "BLPOP queue", JOB, ended_us=3 * SECOND + 1),
         build(2, f"HSET job:{JOB} 102", subject="job:?"),
-        build(3, f"RPUSH queue {JOB}"),
+        build(3, f"RPUSH queue {JOB}", source="shop", ended_us=3 * SECOND + 2),
         build(4, f"ZADD started 0 {JOB}"),
         build(5, f"HSET job:{JOB} heartbeat", subject="job:?"),
         build(6, f"PERSIST job:{JOB}", subject="job:?"),
