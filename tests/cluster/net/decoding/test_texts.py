@@ -74,6 +74,7 @@ def test_shape_is_the_same_for_any_id():
         post("/a", json.dumps({"body": json.dumps({"token": f"a {SECRET}"})})),
         post("/a", f'["Bearer {SECRET}", "eyJhbGciOiJ9.e30.{SECRET}"]'),
         post("/a", json.dumps({"pem": f"-----BEGIN EC PRIVATE KEY-----\n{SECRET}\n-----END EC PRIVATE KEY-----"})),
+        post("/a", json.dumps({"passcode": SECRET})),
         post("/login", SECRET),
         post("/a", SECRET, "Content-Type: multipart/form-data\r\n"),
     ],
