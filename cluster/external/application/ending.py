@@ -107,9 +107,10 @@ class Ending:
         )
 
     def _find_stopped(self, runtime: Runtime) -> str:
-        """Name a server that stays down, although requests may need it."""
+        """Name a program that stays down, although requests may need it."""
         for server in self._servers:
-            is_unneeded = server.is_driver or (self._exits.has_finished(server.node) and not server.ports)
+            may_end = server.is_driver or self._exits.has_finished(server.node)
+            is_unneeded = may_end and not server.ports  # a driver can be called too, as for a webhook
             if not is_unneeded and not server.is_attached and runtime.stays_down(server.node):
                 return server.name
         return ""

@@ -17,12 +17,14 @@ API, STANDBY, WORKER, USER = "n1", "n2", "n3", "n4"
 
 
 class Stage:
-    def __init__(self, on_exit="fail", is_old_repro=False):
+    def __init__(self, on_exit="fail", is_old_repro=False, driver_ports=()):
         servers = [
             Server(node=API, name="api", group="api", command=()),
             Server(node=STANDBY, name="standby", group="standby", command=()),
             Server(node=WORKER, name="worker", group="worker", command=(), depends_on=(API,)),
-            Server(node=USER, name="user", group="user", command=(), is_driver=True, on_exit=on_exit),
+            Server(
+                node=USER, name="user", group="user", command=(), is_driver=True, on_exit=on_exit, ports=driver_ports
+            ),
         ]
         self.now_us = SECOND
         self.tally = WorkTally(servers)

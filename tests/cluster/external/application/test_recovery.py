@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from tests.cluster.external.application.stage import STANDBY, WORKER, Stage
+from tests.cluster.external.application.stage import STANDBY, USER, WORKER, Stage
 from tests.cluster.net.decoding.conversations import READY, STARTUP, pg, pg_error, resp
 
 ORDER = "POST /orders"
@@ -228,6 +228,16 @@ def test_lasting_damage_excuses_an_outage(verb, down, excuse):
     stage.down.update(down)
     assert stage.end(lambda: stage.http(ORDER, 500)) == ""
     assert stage.ending.notes[0].endswith(f"may stay down after {excuse}")
+
+
+@pytest.mark.parametrize(("ports", "target", "is_dead"), [(("client",), USER, False), ((), STANDBY, True)])
+def test_finished_driver_excuses_an_outage_only_if_it_can_be_called(ports, target, is_dead):
+    stage = Stage(driver_ports=ports)
+    stage.http("POST /hook", 200, count=12, source=WORKER, target=target)
+    stage.exit(0)
+    stage.down.add(USER)
+    stage.fault()
+    assert bool(stage.end(lambda: stage.connect(WORKER, target).fail_to_connect(stage.now_us))) == is_dead
 
 
 def test_waiting_does_not_turn_a_workers_restarts_into_failures():
