@@ -111,6 +111,14 @@ class StalledKind(msgspec.Struct, frozen=True, kw_only=True):
     poll_timeouts: int = 0
 
 
+class FailingKind(msgspec.Struct, frozen=True, kw_only=True):
+    """A kind of request that has succeeded, but whose last `failures` requests have failed, the latest with `error`."""
+
+    kind: RequestKind
+    failures: int
+    error: str
+
+
 class Work(msgspec.Struct, frozen=True, kw_only=True):
     """The requests between the first and the last run of the checks.
 
@@ -122,6 +130,7 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
     kinds: tuple[RequestKind, ...] = ()
     strikes: tuple[StruckRequest, ...] = ()
     stalled: tuple[StalledKind, ...] = ()
+    failing: tuple[FailingKind, ...] = ()
     has_faults: bool = False
     has_met_fault: bool = False
     doubt: str = ""

@@ -12,7 +12,8 @@ Real time and simulation both report facts here, and carry out the decisions. Th
 6. If no check has failed, `evidence` decides whether the run has earned its PASS, and says what it has not shown.
 
 A *kind* of request is one shape (see `cluster.net.decoding`), from the programs of one `[server.NAME]` table to those
-of another. A kind is *stalled* if it has succeeded, but not since the last fault ended.
+of another. A kind is *stalled* if it has succeeded, but not since the last fault ended. It is *failing* if it has
+succeeded, but its latest requests have all failed. Only a stalled kind can fail a run.
 
 For example, an API keeps a single connection to Redis, and never opens another:
 

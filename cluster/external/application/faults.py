@@ -55,9 +55,13 @@ class FaultHistory:
     def is_active(self) -> bool:
         return bool(self._began_us)
 
+    def is_calm_since(self, at_us: Micros) -> bool:
+        """Return whether no fault has been active from this time on."""
+        return not self.is_active and self.to_lab_us(at_us) >= self.healed_us
+
     def is_after(self, at_us: Micros) -> bool:
         """Return whether there were faults, and all of them had ended by this time."""
-        return self.has_begun and not self.is_active and self.to_lab_us(at_us) >= self.healed_us
+        return self.has_begun and self.is_calm_since(at_us)
 
     def is_recent(self, at_us: Micros) -> bool:
         """Return whether a fault can explain an error at this time or later."""

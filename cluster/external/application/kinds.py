@@ -33,7 +33,10 @@ class Route(NamedTuple):
 
 @dataclass(slots=True)
 class Aftermath:
-    """The errors of the requests that were sent after the latest fault. In a *timeout*, the caller stopped waiting."""
+    """The errors of the requests that were sent after the latest fault. In a *timeout*, the caller stopped waiting.
+
+    Failed connections also count before the first fault.
+    """
 
     refusals: int = 0
     failures: int = 0
@@ -61,6 +64,7 @@ class KindState:
     slow_before: int = 0  # the requests before the first fault that took as long as a long poll
     was_held: bool = False  # whether one of them had no response, until its timeout or that fault
     failures_before: int = 0  # in a row, until the first fault
+    failures_in_a_row: int = 0  # since the last success, without those of the requests that a fault has met
     has_met_fault: bool = False
     has_found_data: bool = False
     has_found_nothing: bool = False

@@ -14,7 +14,7 @@ from cluster.external.application.faults import FaultHistory
 from cluster.external.application.kinds import RECURRING_MIN
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.telemetry.violations import ViolationDetail
-from cluster.telemetry.work import StalledKind, Work
+from cluster.telemetry.work import FailingKind, StalledKind, Work
 from cluster.text.phrases import format_count
 
 # A correct service can need several rounds of backoff to recover, but not this long.
@@ -65,6 +65,9 @@ class Recovery:
         self._stalled = sorted(work.stalled, key=_rank)
         # As when one of two replicas is broken. A correct server can also shed load, so this only gets a note.
         self._relapsing = [kind for kind in work.kinds if kind.is_from_driver and kind.relapses >= RECURRING_MIN]
+        # As when a server breaks before any fault, or soon after it has recovered. This also only gets a note.
+        stalled_kinds = [each.kind for each in work.stalled]
+        self._failing = sorted((each for each in work.failing if each.kind not in stalled_kinds), key=_rank)
 
     def _since_healed_us(self, at_us: Micros) -> Micros:
         return max(0, self._faults.to_lab_us(at_us) - self._faults.healed_us)
@@ -118,6 +121,9 @@ class Recovery:
             if describe := self._find_symptom(stalled):
                 symptoms.setdefault(describe, []).append(stalled)
         notes = [describe(_name(group), group[0]) for describe, group in symptoms.items()]
+        for failing in self._failing[:1]:
+            failures = f"its last {failing.failures:,} requests failed ({failing.error})"
+            notes.append(f"{failing.kind.describe()} worked at first, but {failures}")
         for kind in self._relapsing[:1]:
             counts = f"succeeded {format_count(kind.after, 'time')} {self._describe_wait()}"
             notes.append(
@@ -156,6 +162,9 @@ class Recovery:
             has_tried = _has_only_errors(stalled) or stalled.waiting_since_us or stalled.poll_timeouts
             if has_tried and stalled.kind.is_from_driver:
                 return f"`{stalled.kind.shape}` did not succeed again after the faults"
+        for failing in self._failing:
+            if failing.kind.is_from_driver:
+                return f"the last `{failing.kind.shape}` requests to {failing.kind.target} all failed"
         if self._relapsing:
             return f"`{self._relapsing[0].shape}` still failed at times, long after the faults"
         return ""
@@ -187,9 +196,9 @@ def _has_only_errors(stalled: StalledKind) -> bool:
     return stalled.failures + stalled.refusals >= _FAILURES_MIN
 
 
-def _rank(stalled: StalledKind) -> tuple[bool, bool, int]:
+def _rank(troubled: StalledKind | FailingKind) -> tuple[bool, bool, int]:
     """A driver's real requests come first, because users would notice those."""
-    kind = stalled.kind
+    kind = troubled.kind
     return not kind.is_work, not kind.is_from_driver, -kind.succeeded
 
 

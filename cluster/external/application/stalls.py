@@ -1,4 +1,4 @@
-"""Finds the stalled kinds of request, and decides which of their errors are failures."""
+"""Finds the stalled and the failing kinds of request, and decides which of their errors are failures."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
 from cluster.external.application.kinds import RECURRING_MIN, KindState, generalize
-from cluster.telemetry.work import StalledKind
+from cluster.telemetry.work import FailingKind, StalledKind
 
 _BLOCKED_US: Final[Micros] = 10 * SECOND  # longer than a broken server usually takes to return its error
+_FAILING_MIN: Final = 5  # fewer failures in a row can be chance, or a pool's stale connections
 
 
 def list_stalled(kinds: Sequence[KindState], now_us: Micros) -> tuple[StalledKind, ...]:
@@ -31,6 +32,16 @@ def list_stalled(kinds: Sequence[KindState], now_us: Micros) -> tuple[StalledKin
         if was_working and counts.purpose != "handshake" and (counts.caller, counts.shape) not in served:
             stalled.append(_describe(kind, now_us, is_poll=_is_blocking(kind, kinds)))
     return tuple(stalled)
+
+
+def list_failing(kinds: Sequence[KindState]) -> tuple[FailingKind, ...]:
+    """Find the work that has stopped succeeding, whether or not a fault is to blame."""
+    failing = []
+    for kind in kinds:
+        failures = kind.failures_in_a_row + kind.aftermath.failed_connections
+        if kind.counts.is_work and kind.counts.succeeded and failures >= _FAILING_MIN:
+            failing.append(FailingKind(kind=kind.copy_counts(), failures=failures, error=kind.error))
+    return tuple(failing)
 
 
 def _merge_unique_shapes(kinds: Sequence[KindState]) -> Iterator[KindState]:

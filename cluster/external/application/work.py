@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, Micros
 from cluster.external.application.faults import FaultHistory
 from cluster.external.application.kinds import Aftermath, Attempt, KindState, Route, generalize
-from cluster.external.application.stalls import list_stalled
+from cluster.external.application.stalls import list_failing, list_stalled
 from cluster.net.decoding.model import LOGIN, Blocking, Request, RequestEvent
 from cluster.server_file.model import Server
 from cluster.telemetry.events import FaultBegan, FaultEnded
@@ -148,6 +148,8 @@ class WorkTally:
             kind.was_held |= not self._faults.has_begun
             if self._faults.is_after(attempt.sent_us):
                 kind.aftermath.timeouts += 1
+            if kind.blocks == "no" and self._faults.is_calm_since(attempt.sent_us):
+                kind.failures_in_a_row += 1
 
     def forget(self, attempt: Attempt) -> None:
         """Expect no response to a request. One that still arrives counts."""
@@ -160,7 +162,7 @@ class WorkTally:
             kind.error = error
             kind.has_met_fault |= self._faults.has_begun
             kind.aftermath.unconnected_us = now_us
-            if self._faults.is_after(now_us):
+            if self._faults.is_calm_since(now_us):
                 kind.aftermath.failed_connections += 1
 
     def count_strike(self, attempt: Attempt) -> None:
@@ -193,6 +195,7 @@ class WorkTally:
         kind.error = ""
         kind.failed_us = 0
         kind.failures_before = 0
+        kind.failures_in_a_row = 0
         if kind.counts.purpose == "real":
             self._last_served[attempt.route] = kind
         elif kind.counts.purpose == "routine":
@@ -216,6 +219,8 @@ class WorkTally:
 
     def _count_failure(self, kind: KindState, sent_us: Micros, now_us: Micros) -> None:
         kind.failed_us = now_us
+        if self._faults.is_calm_since(sent_us):
+            kind.failures_in_a_row += 1
         if not self._faults.has_begun:
             kind.failures_before += 1
         elif self._faults.is_after(sent_us):
@@ -240,6 +245,7 @@ class WorkTally:
             kinds=tuple(kind.copy_counts() for kind in kinds),
             strikes=tuple(dict.fromkeys(strikes)),
             stalled=list_stalled(kinds, now_us) if self._faults.has_begun else (),
+            failing=list_failing(kinds),
             has_faults=self._faults.has_begun,
             has_met_fault=any(kind.has_met_fault for kind in working),
         )

@@ -214,6 +214,56 @@ def test_kind_that_failed_before_any_fault_is_not_blamed_on_one():
     assert stage.end(lambda: stage.http(ORDER, 503)) == ""
 
 
+@pytest.mark.parametrize("history", ["no fault", "broke before the fault", "recovered briefly", "same shape elsewhere"])
+def test_work_that_ends_in_failures_qualifies_the_pass(history):
+    stage = Stage()
+    stage.http(ORDER, 200, count=12)
+    early_count = 3 if history == "broke before the fault" else 0
+    stage.http(ORDER, 500, count=early_count)
+    if history != "no fault":
+        stage.fault()
+    if history == "recovered briefly":
+        stage.http(ORDER, 200)
+    if history == "same shape elsewhere":
+        stage.http(ORDER, 200, target=STANDBY)
+    stage.http(ORDER, 500, count=5 - early_count)
+    assert stage.end() == ""
+    assert stage.ending.notes == [
+        "`POST /orders` from user to api worked at first, but its last 5 requests failed (500 X)"
+    ]
+    assert stage.ending.doubt == "the last `POST /orders` requests to api all failed"
+
+
+@pytest.mark.parametrize(
+    ("fail", "is_doubted"),
+    [
+        (lambda stage: stage.connect().fail_to_connect(stage.now_us), True),
+        (lambda stage: stage.http(ORDER, None, after_s=1), True),
+        (lambda stage: stage.http(ORDER, 409), False),
+        (lambda stage: stage.http("GET /events", None, after_s=1), False),
+        (lambda stage: (stage.http(ORDER, 200), stage.http(ORDER, 500, count=4)), False),
+    ],
+)
+def test_only_unbroken_failures_qualify_a_pass_without_faults(fail, is_doubted):
+    stage = Stage()
+    stage.http("GET /events", 200)
+    stage.http(ORDER, 200, count=12)
+    for _ in range(5):
+        fail(stage)
+    assert (stage.end(), bool(stage.ending.doubt), bool(stage.ending.notes)) == ("", is_doubted, is_doubted)
+
+
+def test_failures_during_a_fault_do_not_qualify_the_pass_after_a_failover():
+    stage = Stage()
+    stage.http(ORDER, 200, count=12)
+    readers = [stage.talk(b"POST /orders HTTP/1.1\r\n\r\n") for _ in range(5)]
+    stage.fault()
+    for reader in readers:
+        reader.fail(stage.now_us)
+    assert stage.end(lambda: stage.http(ORDER, 200, target=STANDBY)) == ""
+    assert (stage.ending.notes, stage.ending.doubt) == ([], "")
+
+
 @pytest.mark.parametrize(
     ("verb", "down", "excuse"),
     [
