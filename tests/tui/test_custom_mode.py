@@ -145,5 +145,5 @@ def test_every_declared_screen_overlay_and_pane_can_be_loaded(mode: Mode[Control
 def test_importing_the_app_loads_no_controller_screen_or_pane_of_a_mode() -> None:
     code = "import sys, tui.app; print(*(name for name in sys.modules if name.startswith('tui.modes.')))"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
-    declarations = {"footer", "keys", "mode", "replay_keys", "state"}
+    declarations = {"footer", "keys", "mode", "picture_keys", "replay_keys", "state"}
     assert {name.split(".", 3)[3] for name in loaded if name.count(".") > 2} == declarations
