@@ -79,6 +79,8 @@ MODULES: Final = (
     "cluster.sim.housekeeper",
     "cluster.sim.run_checker",
     "cluster.sim.network",
+    "cluster.sim.reenactment.steered_host",
+    "cluster.sim.reenactment.steered_link",
     "cluster.sim.script_clients",
     "cluster.sim.trace_hash",
     "cluster.sim.world",

@@ -14,6 +14,8 @@ from typing import Any
 import pytest
 
 from cluster.runtime import native
+from cluster.session.journal import Journal
+from tests.cluster.sim.reenactment.live_runs import play
 from tests.programs import needs
 from tests.released.json_keys import assert_keeps_keys
 
@@ -70,6 +72,19 @@ def test_sweeps_are_the_same_compiled_or_not(place: Path, tmp_path: Path) -> Non
     assert compiled == sources
     assert compiled["seeds"] == 10
     assert compiled["violations"] == []
+
+
+def test_reenactment_is_the_same_compiled_or_not(place: Path, tmp_path: Path) -> None:
+    recording = str(tmp_path / "run.flt")
+    journal = Journal(recording, pytest.fail)
+    for event in play("at 1 loss all 10% for 3s; at 2 pause leader 1s"):
+        journal.write(event)
+    journal.close()
+    command = ("debug", recording, "--what-if", "--do", "what if drop fault seeds 5")
+    compiled, sources = faultline(place, *command), faultline("0", *command)
+    assert compiled.returncode == 0, compiled.stderr
+    assert compiled.stdout.startswith("This simulation matches")
+    assert compiled.stdout == sources.stdout
 
 
 @pytest.mark.slow
