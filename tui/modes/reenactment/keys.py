@@ -25,5 +25,6 @@ SAVE_SCRIPT = Action(
     label="Save script",
     description="Save this run's commands as a script for 'faultline live --script'.",
     keywords="export what you pressed",
+    order=-1,  # the help ends with the key that quits
 )
 ACTIONS: tuple[Action, ...] = (REENACT, SAVE_SCRIPT)

@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+from collections.abc import Coroutine
+
 import pytest
 from msgspec.structs import replace
 
@@ -39,6 +41,10 @@ class RecordingDashboard:
 
     def open(self, what: str) -> None:
         self.opened.append(what)
+
+    def run_in_background(self, work: Coroutine[object, object, object], name: str) -> None:
+        work.close()
+        self.opened.append(name)
 
     def copy(self, what: str) -> None:
         self.opened.append(f"copy {what}")

@@ -32,6 +32,7 @@ from tui.modes.lab.panes.faults import journal
 from tui.modes.own.mode import ServersMode, UserNodeTimelineMode
 from tui.modes.own.panes import inspector, links, narrator, nodes
 from tui.modes.own.server_names import with_server_names, with_server_names_in_chapters
+from tui.modes.reenactment.mode import UnavailableReenactmentMode
 from tui.modes.registry import load_modes_for
 from tui.shell.controller import Click
 from tui.shell.help_entries import help_entries
@@ -164,7 +165,7 @@ def test_pane_stays_within_its_size(pane, width, height):
 
 def test_timeline_and_message_faults_are_not_offered():
     modes = load_modes_for(sample_servers().view, UserNodeTimelineMode())
-    assert [type(mode) for mode in modes.modes] == [ServersMode]
+    assert [type(mode) for mode in modes.modes] == [ServersMode, UnavailableReenactmentMode]
     assert [tab.key for tab in modes.tabs] == ["1", "2", "6"]
     for query in ("hold", "reorder", "skew"):
         assert [entry.action for entry in help_entries(modes, UI, query) if entry.action == f":{query}"] == []
