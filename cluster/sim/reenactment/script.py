@@ -54,7 +54,7 @@ def format_script(events: Sequence[Event], file_name: str = "FILE") -> str:
 
 
 def _has_clear_roles(run: LiveRun, commands: Sequence[LiveCommand], fault: LiveCommand) -> bool:
-    """Return whether a fault hit a whole cluster of voters, and no other command may refer to its nodes by name."""
+    """Return whether roles can replace the names in a fault: every node is a voter, and no command overlaps it."""
     if not fault.fault_id or len(run.lab.voters) < len(run.lab.nodes):
         return False
     for other in commands:
