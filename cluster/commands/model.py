@@ -15,7 +15,18 @@ from cluster.commands.verbs.machine import Disk, Drift, Skew
 from cluster.commands.verbs.membership import Add, Forget, Remove, Replace, Rumour, Timeout, Transfer
 from cluster.commands.verbs.network import Latency, LinkCommand, RandomLinkFault, Throttle, Truncate
 from cluster.commands.verbs.partitions import Blackhole, Isolate, Partition, Refuse, Reject, ShapedPartition
-from cluster.commands.verbs.processes import Action, Crash, LoseResponse, Pause, Power, Restart, Resume, Stop, Wipe
+from cluster.commands.verbs.processes import (
+    Action,
+    Crash,
+    LoseRequest,
+    LoseResponse,
+    Pause,
+    Power,
+    Restart,
+    Resume,
+    Stop,
+    Wipe,
+)
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Expect, Repeat
 from cluster.commands.verbs.settings import SetSetting, Tune
@@ -100,6 +111,7 @@ __all__ = [
     "Latency",
     "LinkCommand",
     "Links",
+    "LoseRequest",
     "LoseResponse",
     "MembershipCommand",
     "Messages",

@@ -49,6 +49,7 @@ class TargetKind:
     is_application: bool = False  # the server file has drivers or checks
     keeps_request_values: bool = True
     drivers: tuple[NodeId, ...] = ()
+    suites: tuple[NodeId, ...] = ()  # the drivers that are test suites
     checks: tuple[str, ...] = ()  # the names of the file's own
 
     def omit_drivers(self, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
@@ -123,6 +124,7 @@ class Servers(TargetKind):
         self.is_application = file.is_application
         self.keeps_request_values = file.keeps_request_values
         self.drivers = tuple(server.node for server in file.servers if server.is_driver)
+        self.suites = tuple(server.node for server in file.servers if server.is_suite)
         self.checks = tuple(check.name for check in file.checks)
         self.can_find_leader = any(server.role for server in file.servers)
 

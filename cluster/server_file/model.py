@@ -193,6 +193,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         disk_bytes: The size of the volume that holds its data directory, or 0 if it has no volume.
         on_exit: What follows if it exits on its own: "fail", "restart" or "finish".
         is_driver: Whether it only uses the application. It runs during the work, and random faults never stop it.
+        is_suite: Whether it is a test suite: a driver that runs once, and whose own requests `faultline app` spares.
         url: The template of `{NAME.url}`, if it has a preset.
     """
 
@@ -236,6 +237,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
     passwords: tuple[str, ...] = ()
     is_driver: bool = False
     url: str = ""
+    is_suite: bool = False
 
     def locate(self, program: str) -> str:
         """Return the path of the program of `init` or `command`, or its bare name if it must be found on PATH."""

@@ -81,8 +81,9 @@ def parse_server(group: Group, constants: Mapping[str, str]) -> Server:
         path=group.to_strings("path", table.path),
         user=group.to_strings("user", [table.user])[0],
         stop_signal=_parse_stop_signal(group),
-        on_exit=parse_choice(table.on_exit, ("fail", "restart", "finish"), group.path, f"server.{group.name}.on_exit"),
-        is_driver=table.driver,
+        on_exit=_parse_on_exit(group),
+        is_driver=table.driver or table.suite,
+        is_suite=table.suite,
         url=PRESETS[table.preset].url if table.preset and "client" in proxied else "",
         is_setup=group.kind == "setup",
         host=host,
@@ -94,6 +95,14 @@ def parse_server(group: Group, constants: Mapping[str, str]) -> Server:
         disk_bytes=disk_bytes,
         actions={name: _parse_action(group, name) for name in table.action},
     )
+
+
+def _parse_on_exit(group: Group) -> str:
+    table = group.table
+    on_exit = parse_choice(table.on_exit, ("fail", "restart", "finish"), group.path, f"server.{group.name}.on_exit")
+    if table.suite and on_exit == "restart":
+        raise group.error("on_exit", "a suite runs once; to repeat it, set driver = true instead of suite")
+    return "finish" if table.suite else on_exit
 
 
 def _parse_attached_address(group: Group, constants: Mapping[str, str]) -> tuple[str, int]:

@@ -78,6 +78,7 @@ class ServerTable(SetupTable, frozen=True):
     stop: str = ""
     on_exit: str = "fail"
     driver: bool = False
+    suite: bool = False
     extends: str | None = None
     preset: str = ""
     extra_args: tuple[Word, ...] = ()

@@ -94,6 +94,9 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     # Whether `cas` is optional, and the final reads may take `init_timeout_us`. Message nodes keep Maelstrom's rules,
     # and so do the servers in an older repro.
     has_server_rules: bool = False
+    # Whether the run is a cell of `faultline app`. Its fault then stops the test suites, and excuses a driver's exit.
+    is_cell: bool = False
+    opening_fault: str = ""  # an aimed fault that a live lab arms before its drivers can send their first request
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

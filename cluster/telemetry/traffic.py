@@ -233,8 +233,8 @@ class MessagesLogged(msgspec.Struct, frozen=True, array_like=True, tag="messages
     skipped: int = 0
 
 
-# Why a caller got no response: a fault discarded it, or the connection ended first.
-RequestLoss = Literal["", "response", "connection"]
+# Why a caller got no response: a fault discarded the request or the response, or the connection ended first.
+RequestLoss = Literal["", "request", "response", "connection"]
 
 
 # What a request does to the server's data. Records before 0.10.0 have "".
@@ -267,6 +267,7 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         settled_by, settled_us: The `id` of the request that decided its `fate`, such as a `COMMIT`, and when; or 0.
         is_text_whole, is_result_whole: Whether no value in it was cut, masked, binary or left out.
         is_empty: Whether it has found or changed nothing, as with `nil` or `UPDATE 0`.
+        point_key, occurrence: The point of its write (see `cluster.external.application.points`), or "" and 0.
     """
 
     id: int
@@ -290,6 +291,8 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
     is_text_whole: bool = False
     is_result_whole: bool = False
     is_empty: bool = False
+    point_key: str = ""
+    occurrence: int = 0
 
     @property
     def may_write(self) -> bool:

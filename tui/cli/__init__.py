@@ -46,6 +46,7 @@ Examples:
   faultline pair stale-lock-holder   compare an incident with its fix
   faultline debug 4 --calm           step through an election
   faultline sim ./node.py            test your own nodes
+  faultline app shop.toml            try every fault at every request
   faultline own db=127.0.0.1:5432    test your application and its server
   faultline live --lines             plain-text output for screen readers
   echo 'at 3 crash leader' | faultline live --headless --script -
@@ -61,7 +62,7 @@ _MORE_HELP = (
     ("faultline --version", "Show the version."),
 )
 # `--help` must fit in 24 rows. It describes these commands, and names the others, except those for authors.
-_MAIN_COMMANDS = ("live", "menu", "drill", "talk", "demo", "debug", "sim", "own", "doctor")
+_MAIN_COMMANDS = ("live", "menu", "drill", "talk", "demo", "debug", "sim", "app", "own", "doctor")
 _AUTHORS_HEADING = "For incident authors and maintainers"
 
 # The command list in `--help-all`: heading -> command -> summary.
@@ -88,6 +89,7 @@ HELP_SECTIONS = {
     },
     "Simulation and debugging": {
         "sim": "Search for bugs in a simulation of Raft, or of your system.",
+        "app": "Try every fault at every request of your application.",
         "debug": "Step through a run, trace causes, and branch from any step.",
     },
     "Recordings and histories": {
@@ -118,6 +120,7 @@ _PACKAGES = {
     "menu": ("menu",),
     "own": ("own", "examples"),
     "incident": ("incidents", "show", "run", "pair", "demo", "talk", "matrix", "meta", "verify", "new", "validate"),
+    "app": ("app",),
     "drill": ("drill", "drills"),
     "debug": ("sim", "debug", "check"),
     "setup": ("doctor", "config", "completion", "compile", "bench", "screenshots"),

@@ -46,24 +46,24 @@ class ReportStyle:
 
     def __init__(self, stream: TextIO) -> None:
         self._has_color = stream.isatty() and "NO_COLOR" not in os.environ and os.environ.get("TERM") != "dumb"
-        self._width = sys.maxsize
+        self.width = sys.maxsize
         with suppress(OSError, ValueError):
             if (columns := os.get_terminal_size(stream.fileno()).columns) >= _COLUMNS_MIN:
-                self._width = columns
+                self.width = columns
 
     def format_story(self, story: FailureStory, heading: str = "VIOLATION") -> list[str]:
         return format_story(
-            story, self._width, lambda text, part: self._paint(text, _STORY_COLORS.get(part, "")), heading
+            story, self.width, lambda text, part: self.paint(text, _STORY_COLORS.get(part, "")), heading
         )
 
     def format_rows(self, rows: Iterable[Row]) -> list[str]:
         lines = []
         for label, text in rows:
             parts = format_rows([(label, text)])
-            if len(parts[0]) > self._width and label.strip() not in _COPIED_LABELS:
-                parts = wrap_words(parts[0], self._width, next_prefix=" " * (LABEL_WIDTH + 1), split_long=True)
-            lines += [self._paint(label, _LABEL_COLORS.get(label, "2")) + parts[0].removeprefix(label), *parts[1:]]
+            if len(parts[0]) > self.width and label.strip() not in _COPIED_LABELS:
+                parts = wrap_words(parts[0], self.width, next_prefix=" " * (LABEL_WIDTH + 1), split_long=True)
+            lines += [self.paint(label, _LABEL_COLORS.get(label, "2")) + parts[0].removeprefix(label), *parts[1:]]
         return lines
 
-    def _paint(self, text: str, color: str) -> str:
+    def paint(self, text: str, color: str) -> str:
         return f"\x1b[{color}m{text}\x1b[0m" if self._has_color and color and text else text

@@ -1,4 +1,4 @@
-"""Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart`, `wipe`, `action`, `lose-response`.
+"""Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart`, `wipe`, `action`, and two losses.
 
 `for_us` is the duration of a pause or crash. 0 selects the default duration, which `cluster.commands.model` defines.
 `after` aims a fault at a request: it is a pattern (see `cluster.external.application.patterns`), or "".
@@ -80,6 +80,13 @@ class LoseResponse(NodeCommand, frozen=True, kw_only=True):
         return f"lose-response {self.targets_text}{_format_aim(self.after)}"
 
 
+class LoseRequest(LoseResponse, frozen=True, kw_only=True):
+    """Resets the connection in place of a request of one target, so the request has no effect either."""
+
+    def canonical(self) -> str:
+        return f"lose-request {self.targets_text}{_format_aim(self.after)}"
+
+
 class Resume(NodeCommand, frozen=True):
     """Ends the pauses of the target nodes. Their other faults stay active.
 
@@ -145,6 +152,13 @@ def _parse_lose_response(line: Line) -> LoseResponse:
     command = line.end_with(LoseResponse(take_targets(line), after=line.after))
     if not command.after:
         raise incomplete_command(line.text, "the request, as in 'lose-response api after COMMIT'")
+    return command
+
+
+def _parse_lose_request(line: Line) -> LoseRequest:
+    command = line.end_with(LoseRequest(take_targets(line), after=line.after))
+    if not command.after:
+        raise incomplete_command(line.text, "the request, as in 'lose-request api after COMMIT'")
     return command
 
 
@@ -262,6 +276,17 @@ VERBS = (
         words=(ANY_TARGET,),
         help="Reset the connection in place of that request's response. 'pause' and 'crash' take 'after' too.",
         example="lose-response any after COMMIT",
+        labs=(LabKind.SERVERS,),
+    ),
+    Verb(
+        verb="lose-request",
+        read=_parse_lose_request,
+        can_be_aimed=True,
+        usage="lose-request T after REQUEST",
+        group="process",
+        words=(ANY_TARGET,),
+        help="Reset the connection in place of that request, which the server then never receives.",
+        example="lose-request any after COMMIT",
         labs=(LabKind.SERVERS,),
     ),
     Verb(

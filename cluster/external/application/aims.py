@@ -3,9 +3,13 @@
 A fault such as `crash api after "COMMIT"` waits until one of its targets sends a write that matches its pattern. It
 then strikes that target alone, once, before the target can read the response:
 
+    lose-request                before the request leaves, so the server never sees it
     pause                       as soon as the request is sent
     crash, lose-response        when the response begins, so that even a blocking `BRPOP` has taken its job
     any, with `returns data`    when the response is complete, unless it is empty; the fault then keeps waiting
+
+The idle replies of a point (see `patterns`) work like `returns data`. A lost request gets no response, so only the
+earlier replies of its transaction can make it idle.
 """
 
 from __future__ import annotations
@@ -18,6 +22,7 @@ from typing import Final, NamedTuple
 from cluster.commands import model
 from cluster.core.types import Micros, NodeId
 from cluster.external.application.patterns import Pattern, Write
+from cluster.external.application.points import NO_POINT, Point
 from cluster.external.application.requests import Exchange, Interception
 from cluster.external.application.work import WorkTally
 from cluster.telemetry.work import StruckRequest
@@ -27,13 +32,21 @@ _LABELS_LISTED_MAX: Final = 4
 
 
 class Aim(NamedTuple):
-    """A fault that waits for its request. `verb` is "pause", "crash" or "lose-response"."""
+    """A fault that waits for its request. `verb` is "pause", "crash", "lose-request" or "lose-response"."""
 
     id: int
     verb: str
     targets: tuple[NodeId, ...]
     pattern: Pattern
     is_random: bool = False
+
+    @property
+    def stops_process(self) -> bool:
+        return self.verb in ("pause", "crash")
+
+    @property
+    def loses_request(self) -> bool:
+        return self.verb == "lose-request"
 
 
 class Strike(NamedTuple):
@@ -71,22 +84,30 @@ class Aims:
         self.waiting.remove(aim)
         self._matched.discard(aim.id)
 
-    def find(self, node: NodeId, write: Write) -> Aim | None:
+    def find(self, node: NodeId, write: Write, point: Point = NO_POINT) -> Aim | None:
         for aim in self.waiting:
-            if node in aim.targets and self._matches(aim.pattern, write):
+            if node in aim.targets and self._is_match(aim, write, point):
                 return aim
         return None
+
+    def _is_match(self, aim: Aim, write: Write, point: Point) -> bool:
+        pattern = aim.pattern
+        if pattern.point is None:
+            return self._matches(pattern, write)
+        is_idle = aim.loses_request and point.replies in pattern.idle_replies
+        return pattern.matches_point(point) and not is_idle
 
     def prepare(self, aim: Aim, write: Write, exchanges: list[Exchange], inject: Inject) -> Strike | None:
         """Arrange for `inject` to be called at the response. If the fault is due now, return it for `strike`."""
         self._matched.add(aim.id)
         strike = Strike(aim, write, _choose_exchange(aim.pattern, exchanges))
-        if aim.verb == "pause" and not aim.pattern.needs_data:
+        if aim.loses_request or (aim.verb == "pause" and not aim.pattern.judges_response):
             return strike
         strike.exchange.interception = Interception(
             begin=partial(self.strike, strike, inject),
             needs_data=aim.pattern.needs_data,
             loses_response=aim.verb != "pause",
+            idle_replies=aim.pattern.idle_replies,
         )
         return None
 
@@ -98,6 +119,7 @@ class Aims:
         self.disarm(aim)
         if not inject(strike):
             return False
+        strike.exchange.is_discarded = aim.loses_request
         attempt = strike.exchange.attempt
         self._tally.count_strike(attempt)
         if not aim.is_random:
@@ -135,7 +157,7 @@ class Aims:
         if not self.has_seen_targets(aim):
             return "its target sent no request that faultline can decode (PostgreSQL, Redis or HTTP/1, without TLS)"
         if aim.id in self._matched:
-            lack = "returned data" if aim.pattern.needs_data else "got a response"
+            lack = "returned data" if aim.pattern.judges_response else "got a response"
             return f"no later request that matched `{aim.pattern.text}` {lack}"
         labels = Counter[str]()
         for node in aim.targets:

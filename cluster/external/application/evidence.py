@@ -30,6 +30,7 @@ class Evidence(NamedTuple):
         broken_driver: See `Ending`.
         has_workload: Whether faultline's own clients have tested the servers too.
         sees_only_proxies: In real time, a request to any other port is invisible.
+        is_cell: A cell of `faultline app` ends soon after its fault. Its baseline has shown that there is enough work.
     """
 
     work: Work
@@ -39,6 +40,7 @@ class Evidence(NamedTuple):
     has_drivers: bool = True
     has_workload: bool = False
     sees_only_proxies: bool = False
+    is_cell: bool = False
 
     def find_vacuity(self) -> Vacuity | None:
         if self.has_checks and (vacuity := self._explain_lack_of_work()):
@@ -47,13 +49,13 @@ class Evidence(NamedTuple):
             return Vacuity(self.broken_driver, "first make the driver succeed without faults")
         if self._have_faults_come_too_late():
             reason = "every fault came after the last request, so none could affect the application"
-            hint = 'repeat the work with on_exit = "restart", or aim a script\'s faults at requests with `after`'
+            hint = 'use `faultline app`, which aims at each request, or repeat the work with on_exit = "restart"'
             return Vacuity(reason, hint)
         return None
 
     def _explain_lack_of_work(self) -> Vacuity | None:
         kinds = [kind for kind in self.work.kinds if kind.is_from_driver]
-        if _count_work(kinds) >= SUCCESSES_MIN:
+        if self.is_cell or _count_work(kinds) >= SUCCESSES_MIN:
             return None
         telling = select_telling(kinds)
         successes = _count_successes(telling)

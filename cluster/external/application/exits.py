@@ -17,6 +17,7 @@ from cluster.telemetry.events import ProcessChanged, UnexpectedExit
 from cluster.text.phrases import format_count
 
 RESTART_DELAY_US: Final[Micros] = SECOND
+SUITE_STOP_REASON: Final = "stopped at the fault"  # a suite's clean-up would delete what the checks must see
 _SHELL_SIGNAL_CODES = range(129, 160)  # a wrapper script exits with 128 plus the signal that killed the server
 # As in systemd, five exits are a crash loop. The period is longer, so that it also covers a slow start.
 _LOOP_EXITS = 5
@@ -58,10 +59,13 @@ class ExitPolicy:
         is_recovering: Set while a run waits for its requests to succeed again. The last fault then explains any error.
     """
 
-    def __init__(self, servers: Sequence[Server], faults: FaultHistory, *, is_application: bool) -> None:
+    def __init__(
+        self, servers: Sequence[Server], faults: FaultHistory, *, is_application: bool, is_cell: bool = False
+    ) -> None:
         self._servers = {server.node: server for server in servers}
         self._faults = faults
         self._is_application = is_application
+        self._is_cell = is_cell
         self.is_recovering = False
         self._drivers = {server.node: _Driver(server.name) for server in servers if server.is_driver}
         self._ended: dict[NodeId, str] = {}  # why each program stays down: "fail" or "finish"
@@ -118,8 +122,13 @@ class ExitPolicy:
         return self._allow(server, exit)
 
     def _decide_for_driver(self, server: Server, exit: UnexpectedExit) -> ExitDecision:
-        """A driver's error may be a failed assertion, so no fault excuses it."""
+        """A driver's error may be a failed assertion, so no fault excuses it, except in a cell."""
         self._end_life(self._drivers[server.node], exit)
+        if self._is_cell and self._faults.has_begun and exit.exit_code:
+            if server.is_suite:  # it was about to be killed
+                return ExitDecision("finish")
+            self._supervised[server.name] += 1
+            return ExitDecision("restart")
         if server.is_finished_by(exit.exit_code):
             if not self._faults.has_begun:
                 self._early_drivers.append(server.name)

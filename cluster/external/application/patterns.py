@@ -3,6 +3,9 @@
 A pattern matches if it occurs in the shapes (see `cluster.net.decoding`) of one write. Case, spacing and quotes do not
 matter, a number or a placeholder matches any value, and `…` stands for any text.
 
+A pattern can end with a *point* (see `points`), as in `RPUSH jobs ? @3f9a12c4/7!0b1c2d3e`. Its text is then only a
+label. It matches the writes with the key 3f9a12c4 from the seventh on, unless their replies have a digest after a `!`.
+
 Invariant: a write's label is a pattern that matches it, and a script line can quote it.
 """
 
@@ -14,6 +17,7 @@ from functools import lru_cache
 from typing import Final, NamedTuple
 
 from cluster.commands.normalization import normalize_characters
+from cluster.external.application.points import Point
 
 RETURNS_DATA: Final = "returns data"  # ends a pattern that skips the polls that find nothing
 
@@ -22,6 +26,7 @@ _LABEL_SHAPES_MAX: Final = 3
 _COMMITS: Final = ("COMMIT", "END")  # alone, they do not say which transaction they end
 _COMMIT_WORD: Final = re.compile(r"(?i)\bcommit\b")
 _DATA_SUFFIX: Final = re.compile(r"(?i)\s+returns\s+data$")
+_POINT_SUFFIX: Final = re.compile(r"\s@([0-9a-f]{8})/([0-9]{1,9})((?:![0-9a-f]{8})*)$")
 _IGNORED: Final = re.compile(r"""[\s"']+""")
 _VALUES: Final = re.compile(r"(?:\$?\b\d+\b|%s|\?)(?:\s*,\s*(?:\$?\d+\b|%s|\?))*")  # a shape has one `?` for a list
 _WORD: Final = re.compile(r"[^\W\d]\w*")
@@ -60,14 +65,31 @@ class Write(NamedTuple):
 class Pattern(NamedTuple):
     text: str
     needs_data: bool = False
+    point: Point | None = None
+    idle_replies: tuple[str, ...] = ()
 
     @classmethod
     def parse(cls, after: str) -> Pattern:
+        if found := _POINT_SUFFIX.search(after):
+            key, occurrence, digests = found.groups()
+            idle_replies = tuple(digests.split("!")[1:])
+            return cls(after[: found.start()], point=Point(key, int(occurrence)), idle_replies=idle_replies)
         text, suffix_count = _DATA_SUFFIX.subn("", after)
         return cls(text, needs_data=bool(suffix_count))
 
     def format(self) -> str:
+        if self.point:
+            digests = "".join(f"!{digest}" for digest in self.idle_replies)
+            return f"{self.text} @{self.point.key}/{self.point.occurrence}{digests}"
         return f"{self.text} {RETURNS_DATA}" if self.needs_data else self.text
+
+    @property
+    def judges_response(self) -> bool:
+        """Whether only a complete response shows if a matching write is to be struck."""
+        return self.needs_data or bool(self.idle_replies)
+
+    def matches_point(self, point: Point) -> bool:
+        return self.point is not None and point.key == self.point.key and point.occurrence >= self.point.occurrence
 
     def matches(self, write: Write) -> bool:
         return self.matches_shapes(write.shapes) or self.matches_shapes(write.sent)
@@ -96,6 +118,8 @@ class Pattern(NamedTuple):
 
     def find_longer_word(self, write: Write) -> str:
         """Return the word of a matching write of which the pattern has only a part, such as `HSET` for `SET`, or ""."""
+        if self.point:
+            return ""
         words: dict[str, str] = {word.casefold(): word for word in _WORD.findall(" ".join(write.shapes + write.sent))}
         for wanted in _WORD.findall(_VALUES.sub(" ", self.text.casefold())):
             if wanted in words:

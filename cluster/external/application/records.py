@@ -7,13 +7,14 @@ connection settles every write, but a response that arrives afterwards can still
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.core.types import Micros
 from cluster.external.application.kinds import Route
+from cluster.external.application.points import NO_POINT, Point
 from cluster.net.decoding.model import Request, RequestEvent, Settlement
 from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.traffic import REQUESTS_PER_EVENT_MAX, RequestLoss, RequestRecord, RequestsLogged
@@ -65,7 +66,7 @@ class ConnectionRecords:
         self._answered_ids: dict[int, int] = {}
         self._transaction = 0  # the ID of the latest
 
-    def begin(self, request: Request, now_us: Micros, *, is_in_transaction: bool) -> int:
+    def begin(self, request: Request, now_us: Micros, *, is_in_transaction: bool, point: Point = NO_POINT) -> int:
         """Record a request, and return its ID."""
         record = RequestRecord(
             id=next(self._queue.ids),
@@ -81,6 +82,8 @@ class ConnectionRecords:
             transaction=self._transaction if is_in_transaction else 0,
             fate="open" if request.has_fate else "",
             is_text_whole=request.is_whole,
+            point_key=point.key,
+            occurrence=point.occurrence,
         )
         self._records[request.number] = record
         self._queue.add(record)
@@ -109,6 +112,18 @@ class ConnectionRecords:
         """Record that a request's connection has ended before its response."""
         if record := self._records.get(number):
             self._update(number, replace(record, ended_us=now_us, loss="connection"))
+
+    def discard(self, numbers: Container[int], now_us: Micros, *, has_earlier_request: bool) -> None:
+        """Record that the requests `numbers` never reached the server, and that the connection has ended.
+
+        That abandons the open transaction, unless an earlier request that is still unanswered may commit it.
+        """
+        for number, record in self._records.items():
+            if number in numbers:
+                self._update(number, replace(record, loss="request"))
+            if record.fate and (number in numbers or not has_earlier_request):
+                self._set_fate(Settlement(number, "abandoned", None), now_us)
+        self._records.clear()
 
     def settle(self, settlements: Iterable[Settlement], now_us: Micros) -> None:
         for settlement in settlements:

@@ -8,16 +8,19 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from cluster.core.types import Micros
 from cluster.external.application.kinds import Attempt, Route
 from cluster.external.application.patterns import Write
+from cluster.external.application.points import NO_POINT, NO_REPLIES, Point, PointCounter, compute_key, extend_digest
 from cluster.external.application.records import ConnectionRecords, RecordQueue
 from cluster.external.application.work import WorkTally
 from cluster.net.decoding.connection import ConnectionDecoder
 from cluster.net.decoding.model import Request, RequestEvent
 from cluster.telemetry.traffic import ALL_CLIENTS, RequestLoss, RequestsLogged
+
+_TRANSACTION_SHAPES_MAX: Final = 200  # each write hashes them all, and only a migration or a bulk load has more
 
 
 class Interception(NamedTuple):
@@ -26,8 +29,12 @@ class Interception(NamedTuple):
     begin: Callable[[], bool]
     needs_data: bool
     loses_response: bool
+    idle_replies: tuple[str, ...] = ()
 
-    def is_due(self, event: RequestEvent) -> bool:
+    def is_due(self, event: RequestEvent, replies: str) -> bool:
+        """`replies` is the digest of the transaction's replies, up to this one."""
+        if self.idle_replies:
+            return event.kind == "answered" and replies not in self.idle_replies
         if not self.needs_data:
             return True
         return event.kind == "answered" and event.outcome == "ok" and not event.request.is_framing
@@ -35,11 +42,13 @@ class Interception(NamedTuple):
 
 @dataclass(slots=True)
 class Exchange:
-    """A request whose response has not ended."""
+    """A request whose response has not ended. A fault sets `is_discarded` to keep its write from the server."""
 
     request: Request
     attempt: Attempt
     id: int  # of its record, or 0
+    point: Point = NO_POINT  # of its write
+    is_discarded: bool = False
     interception: Interception | None = None
     received_status: RequestEvent | None = None  # of an HTTP response whose body is still to come
 
@@ -54,6 +63,7 @@ class RequestLog:
     def __init__(self, tally: WorkTally, *, is_recording: bool, keeps_values: bool, passwords: Sequence[str]) -> None:
         self.tally = tally
         self.queue = RecordQueue(is_recording=is_recording)
+        self.points = PointCounter()
         self._keeps_values = keeps_values
         self._passwords = passwords
         self._connection_ids = itertools.count(1)
@@ -81,37 +91,67 @@ class RequestReader:
     ) -> None:
         self._queue = log.queue
         self._tally = log.tally
+        self._points = log.points
         self._decoder = decoder
         self._records = ConnectionRecords(log.queue, connection, route)
         self._route = route
         self._on_write = on_write
         self._pending: dict[int, Exchange] = {}  # by their numbers on the connection
         self._last_write: Write | None = None
+        self._transaction_shapes: dict[str, None] = {}  # of the latest write, and the earlier ones of its transaction
+        self._replies = NO_REPLIES  # to those requests
         self._has_sent_last = False
         self._loss: RequestLoss = ""
         self._is_counted_as_undecoded = False
         self._is_counted_as_pushed = False
 
-    def read_sent(self, data: bytes, now_us: Micros) -> None:
+    def read_sent(self, data: bytes, now_us: Micros) -> bool:
+        """Return False if a fault discards `data`. The caller must then reset both ends."""
         self._has_sent_last = True
+        requests = [event.request for event in self._decoder.feed_client(data)]
+        point = self._count_point(requests)
         exchanges = []
-        for event in self._decoder.feed_client(data):
-            exchange = self._begin(event.request, now_us)
-            if not event.request.is_routine:
+        for request in requests:
+            exchange = self._begin(request, now_us, point)
+            if not request.is_routine:
                 exchanges.append(exchange)
         if exchanges:
             shapes = [each.request.shape for each in exchanges]
             old_shapes = [each.request.old_shape or each.request.shape for each in exchanges]
             self._last_write = Write.build(shapes, self._last_write, old_shapes)
             self._on_write(self._last_write, exchanges)
+        if any(each.is_discarded for each in exchanges):
+            self._discard(requests, now_us)
+            return False
         self._end_reading(data, now_us)
+        return True
 
-    def _begin(self, request: Request, now_us: Micros) -> Exchange:
+    @property
+    def _is_in_transaction(self) -> bool:
+        return not self._pending and self._decoder.is_in_transaction
+
+    def _count_point(self, requests: Sequence[Request]) -> Point:
+        shapes = [request.shape for request in requests if not request.is_routine]
+        if not shapes or not self._tally.is_counting:
+            return NO_POINT
+        if not self._is_in_transaction or len(self._transaction_shapes) > _TRANSACTION_SHAPES_MAX:
+            self._transaction_shapes = {}
+            self._replies = NO_REPLIES
+        self._transaction_shapes.update(dict.fromkeys(shapes))
+        caller, target = self._tally.name_tables(self._route)
+        return self._points.count(compute_key(caller, target, self._transaction_shapes), self._replies)
+
+    def _discard(self, requests: Sequence[Request], now_us: Micros) -> None:
+        numbers = {request.number for request in requests}
+        has_earlier_request = not numbers.issuperset(self._pending)
+        self.fail(now_us)
+        self._records.discard(numbers, now_us, has_earlier_request=has_earlier_request)
+
+    def _begin(self, request: Request, now_us: Micros, point: Point = NO_POINT) -> Exchange:
         record_id = 0
         if not request.is_routine:
-            is_in_transaction = not self._pending and self._decoder.is_in_transaction
-            record_id = self._records.begin(request, now_us, is_in_transaction=is_in_transaction)
-        exchange = Exchange(request, self._tally.begin(self._route, request, now_us), record_id)
+            record_id = self._records.begin(request, now_us, is_in_transaction=self._is_in_transaction, point=point)
+        exchange = Exchange(request, self._tally.begin(self._route, request, now_us), record_id, point)
         self._pending[request.number] = exchange
         return exchange
 
@@ -154,10 +194,14 @@ class RequestReader:
     def _intercept(self, events: Sequence[RequestEvent]) -> bool:
         """Begin the faults that have waited for these events. Return whether the response is lost."""
         for event in events:
+            if event.kind == "answered" and not event.request.is_routine:
+                self._replies = extend_digest(self._replies, [event.result])
             exchange = self._pending.get(event.request.number)
-            if exchange is None or exchange.interception is None or not exchange.interception.is_due(event):
+            if exchange is None or exchange.interception is None:
                 continue
             interception = exchange.interception
+            if not interception.is_due(event, self._replies):
+                continue
             exchange.interception = None
             if interception.begin() and interception.loses_response:
                 return True

@@ -69,6 +69,10 @@ class WorkTally:
             kind.aftermath = Aftermath()
             kind.has_met_fault |= bool(kind.waiting) and kind.blocks != "yes"
 
+    def name_tables(self, route: Route) -> tuple[str, str]:
+        """Return the tables of the caller and of the target."""
+        return self._tables.get(route.source, route.source), self._tables.get(route.target, route.target)
+
     # ---- requests ---------------------------------------------------------------------------------------------------
 
     def begin(self, route: Route, request: Request, now_us: Micros) -> Attempt:
@@ -81,8 +85,7 @@ class WorkTally:
     def _begin(self, route: Route, shape: str, purpose: Purpose, blocks: Blocking, now_us: Micros) -> Attempt:
         if not self.is_counting:
             return Attempt(None, route, now_us)
-        caller = self._tables.get(route.source, route.source)
-        target = self._tables.get(route.target, route.target)
+        caller, target = self.name_tables(route)
         if (caller, target, shape, purpose) not in self._kinds and len(self._kinds) >= KINDS_MAX:
             shape = generalize(shape)
         if (caller, target, shape, purpose) not in self._kinds and len(self._kinds) >= KINDS_MAX + _GENERAL_KINDS_MAX:

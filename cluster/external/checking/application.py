@@ -32,7 +32,7 @@ class ApplicationCheck:
         self._faults = faults
         self._is_simulated = is_simulated
         self._kind = kind_of(options.servers)
-        self.exits = ExitPolicy(servers, faults, is_application=self._kind.is_application)
+        self.exits = ExitPolicy(servers, faults, is_application=self._kind.is_application, is_cell=options.is_cell)
         self.ending = Ending(servers, faults, self.exits, options.init_timeout_us)
         self.work = Work()
 
@@ -63,4 +63,5 @@ class ApplicationCheck:
             has_drivers=bool(self._kind.drivers),
             has_workload=bool(self._options.workload or traffic.state_checks),
             sees_only_proxies=not self._is_simulated,
+            is_cell=self._options.is_cell,
         )

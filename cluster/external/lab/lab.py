@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
+from cluster.external.application.exits import SUITE_STOP_REASON
 from cluster.external.application.faults import NEMESIS
 from cluster.external.checking.checkers import UserNodeCheckers
 from cluster.external.lab.aimed_faults import AimedFaults
@@ -48,6 +49,7 @@ from cluster.telemetry.redaction import Redactor
 from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 
+OPENING_ISSUER = "script"
 NEMESIS_FAULTY_US: Micros = 8 * SECOND  # the default duration of each fault
 NEMESIS_HEALED_US: Micros = 3 * SECOND  # the default time between two faults
 
@@ -211,6 +213,8 @@ class UserNodeLab(Lab):
             return
         self._phases.enter(traffic.PHASE_RUNNING)
         self.workload.set_rate(self.workload.rate)
+        if self.options.opening_fault:
+            execute(OPENING_ISSUER, 0, self.options.opening_fault)
         for node in self.target.drivers:
             self.launcher.start_node(node, "started")
         if self.options.duration_us:
@@ -261,6 +265,8 @@ class UserNodeLab(Lab):
         self.time.handle_event(event)
         if self._is_application and isinstance(event, e.FaultBegan | e.FaultEnded):
             self.router.send(control.FaultChanged(event))
+        if self.options.is_cell and isinstance(event, e.FaultBegan):
+            self._kill_suites()
         match event:
             case e.FaultPlanChanged(plan=plan):
                 links = tuple(link for fault in self.fault_table.active() for link in fault.plan.links)
@@ -285,6 +291,11 @@ class UserNodeLab(Lab):
                 self._exits.handle_exit(event)
             case e.CheckStatusChanged(state="violated") if self.options.nemesis:
                 self.finish()
+
+    def _kill_suites(self) -> None:
+        for node in kind_of(self.options.servers).suites:
+            self.launcher.held_down.add(node)
+            self.fleet.set_running(node, False, SUITE_STOP_REASON)
 
     def handle_process_report(self, report: Report) -> None:
         """Handle a change in a process's state. If a node has exited, first let the router save the node's stderr."""

@@ -169,7 +169,7 @@ class ArmFault(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request_id: int
     targets: tuple[NodeId, ...]
     pattern: str
-    verb: str  # "pause", "crash" or "lose-response"
+    verb: str  # "pause", "crash", "lose-request" or "lose-response"
 
 
 class DisarmFaults(msgspec.Struct, frozen=True, array_like=True, tag=True):

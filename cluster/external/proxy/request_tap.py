@@ -7,7 +7,7 @@ the connection's responses until the supervisor has confirmed the signal.
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from functools import partial
 from typing import Any, Final
 
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.targets import CLIENT
-from cluster.core.types import SECOND
+from cluster.core.types import SECOND, NodeId
 from cluster.external.application.aims import Aim, Aims, Strike
 from cluster.external.application.kinds import Route
 from cluster.external.application.patterns import Pattern, Write
@@ -38,6 +38,7 @@ class RequestTap:
     Attributes:
         logs_clients: Whether to report the requests of outside callers. Before and after the work, those are the setup
             steps and the checks.
+        silenced: The `suites`, once a fault has struck. They could send more before the supervisor has killed them.
     """
 
     def __init__(
@@ -47,9 +48,12 @@ class RequestTap:
         *,
         keeps_values: bool,
         passwords: Sequence[str],
+        suites: Container[NodeId] = (),
     ) -> None:
         self.log = RequestLog(tally, is_recording=True, keeps_values=keeps_values, passwords=passwords)
         self.logs_clients = False
+        self.silenced: Container[NodeId] = ()
+        self._suites = suites
         self._send = send
         self._aims = Aims(tally)
         self._held: dict[int, DecodedConnection] = {}  # by the ID of the `ArmFault`
@@ -68,6 +72,7 @@ class RequestTap:
             case control.ReleaseResponses():
                 self._held.pop(message.request_id).release_responses()
             case control.FaultChanged():
+                self.silenced = self._suites
                 self.log.tally.handle_fault(message.event)
 
     def _disarm(self) -> None:
@@ -78,8 +83,8 @@ class RequestTap:
 
     def handle_write(self, connection: DecodedConnection, write: Write, exchanges: list[Exchange]) -> None:
         node = connection.forward.counters.source
-        if aim := self._aims.find(node, write):
-            if not aim.pattern.needs_data:  # which can match any number of empty polls first
+        if aim := self._aims.find(node, write, exchanges[-1].point):
+            if not aim.pattern.judges_response:  # which can match any number of empty polls first
                 self.report(has_struck=True)
             inject = partial(self._inject, connection)
             if strike := self._aims.prepare(aim, write, exchanges, inject):
@@ -89,7 +94,8 @@ class RequestTap:
     def _inject(self, connection: DecodedConnection, strike: Strike) -> bool:
         self.report(has_struck=True)
         self._admitted[strike.exchange.id] = None
-        if strike.aim.verb != "lose-response":
+        self.silenced = self._suites
+        if strike.aim.stops_process:
             self._held[strike.aim.id] = connection
             connection.hold_responses()
         node = connection.forward.counters.source
@@ -134,6 +140,7 @@ class DecodedConnection(ServerConnection):
         source = self.forward.counters.source
         route = Route(ALL_CLIENTS if source == CLIENT else source, self.entrance.route.endpoint)
         self._reader = tap.log.open(route, partial(tap.handle_write, self))
+        self._tap = tap
         self._holds = 0
         self._withheld = deque[Callable[[], None]]()  # what the caller must not notice before it has its signal
 
@@ -160,9 +167,16 @@ class DecodedConnection(ServerConnection):
         return super().should_read(end) and not (self._withheld and end is self.target_end)
 
     def on_data(self, end: RelayEnd, data: bytes) -> None:
-        if end is self.caller_end:
-            self._reader.read_sent(data, self.now_us())
-        super().on_data(end, data)
+        if end is self.target_end or self._admit(data):
+            super().on_data(end, data)
+        else:
+            self.reset()
+
+    def _admit(self, data: bytes) -> bool:
+        """Decode what the caller has sent, and return whether the server may receive it."""
+        if self.forward.counters.source in self._tap.silenced:
+            return False
+        return self._reader.read_sent(data, self.now_us())
 
     def on_eof(self, end: RelayEnd) -> bool:
         if end is self.caller_end:

@@ -36,6 +36,7 @@ from cluster.external.servers.bypasses import BypassDetector
 from cluster.external.servers.cluster import ServerCluster
 from cluster.external.servers.disks import ServerDisk
 from cluster.external.servers.monitor import list_listeners
+from cluster.external.targets import kind_of
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
@@ -95,7 +96,11 @@ class ServerRouter:
         self._is_application = file.is_application
         self._tally = WorkTally(spec.servers)
         self._tap = RequestTap(
-            self._send_now, self._tally, keeps_values=file.keeps_request_values, passwords=spec.servers[0].masked
+            self._send_now,
+            self._tally,
+            keeps_values=file.keeps_request_values,
+            passwords=spec.servers[0].masked,
+            suites=kind_of(file).suites if spec.options.is_cell else (),
         )
         self._proxy = ServerProxy(
             tasks,

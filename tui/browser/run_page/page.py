@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
 from itertools import groupby, islice
@@ -91,9 +91,7 @@ class Page:
         parts += self._render_logs(story, witness, moments)
         parts += ['<h2 id="checks">Checks</h2>', self._table(self._list_checks())]
         program = run.view.lab.program.rpartition("/")[2] if run.view.servers else run.view.lab.program
-        return Template(resources.files(__package__).joinpath("page.html").read_text("utf-8")).substitute(
-            title=self._escape(f"{self.verdict.upper()}: {program}"), body="\n".join(parts)
-        )
+        return render_document(self._escape(f"{self.verdict.upper()}: {program}"), parts)
 
     def _render_story(self, story: FailureStory) -> Iterator[str]:
         yield f'<section id="story"><h2>{self._escape(story.headline)}</h2><table>'
@@ -236,8 +234,7 @@ class Page:
         return name_servers(self.run.view, text)
 
     def _escape(self, text: str, chars_max: int = _LINE_CHARS_MAX) -> str:
-        text = mask_credentials(mask_sentence(text, self.secrets))
-        return "\n".join(map(escape_xml, text[:chars_max].split("\n"))) + "…" * (len(text) > chars_max)
+        return escape_text(text, self.secrets, chars_max)
 
     def _label(self, spans: Sequence[Span]) -> list[Span]:
         return [span._replace(text=self._escape(span.text, _LABEL_CHARS_MAX)) for span in spans]
@@ -255,6 +252,19 @@ class Page:
                 break
             shown.append(row)
         return f'<table class="{style}">{"".join(shown)}</table>{_note_omitted(len(rows) - len(shown), "rows")}'
+
+
+def render_document(title: str, parts: Iterable[str]) -> str:
+    """Return a whole page. The title and the parts are HTML."""
+    template = Template(resources.files(__package__).joinpath("page.html").read_text("utf-8"))
+    return template.substitute(title=title, body="\n".join(parts))
+
+
+def escape_text(text: str, secrets: Sequence[str], chars_max: int = _LINE_CHARS_MAX) -> str:
+    """Return a text as HTML, without secrets."""
+    text = mask_credentials(mask_sentence(text, secrets))
+    escaped = "\n".join(map(escape_xml, text[:chars_max].split("\n")))
+    return f"{escaped}…" if len(text) > chars_max else escaped
 
 
 def _sort_by_distance(spans: list[Span], moments: list[float]) -> list[Span]:

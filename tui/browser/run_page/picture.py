@@ -72,5 +72,5 @@ def _list_steps(line: StoryLine, story: FailureStory, names: Mapping[str, str], 
         yield Step(at_s, line.text, receiver=receiver, tone=tone, conditions=dict.fromkeys(ends, condition))
     elif line.kind == "exit":
         yield Step(at_s, line.text, receiver=receiver)
-    elif line.verb != "lose-response":  # the arrow of the response shows that
+    elif line.verb not in ("lose-request", "lose-response"):  # the arrow of the response shows that
         yield Step(at_s, line.text, receiver=receiver, tone="network")

@@ -27,11 +27,9 @@ from cluster.commands.tuning import TuningChange
 from cluster.commands.verbs import list_random_kinds
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.processes.limits import check_limits
 from cluster.runtime.platform.system import usable_core_count
 from cluster.sim.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
-from cluster.sweep.engines import Engine, process_pool_engine, serial_engine
 from cluster.sweep.options import build_template
 from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.sweep.report import build_report
@@ -41,6 +39,7 @@ from cluster.text.input_files import read_script
 from cluster.text.phrases import join_words
 from tui.cli.bug_list import break_option
 from tui.cli.completers import complete, list_faults
+from tui.cli.debug.engine_option import create_engine
 from tui.cli.debug.sim_report import format_sweep_report
 from tui.cli.debug.sim_repro import replay_repro
 from tui.cli.debug.sweep_progress import Progress, interrupt_on_termination
@@ -303,7 +302,7 @@ def command(
         reject_options(ctx, _BUILT_IN_OPTIONS, "applies only to the built-in cluster, not to a program")
         if ctx.params["explore"] and ctx.get_parameter_source("jobs") is click.core.ParameterSource.DEFAULT:
             jobs = min(usable_core_count(), seeds[1] - seeds[0] + 1)
-        return simulate_program(ctx, _create_engine(engine, jobs))
+        return simulate_program(ctx, create_engine(engine, jobs))
     reject_options(ctx, SERVER_OPTIONS, "applies only to a server file, as in `faultline sim etcd`")
     reject_options(
         ctx,
@@ -329,7 +328,7 @@ def command(
     template = msgspec.structs.replace(template, script=encode_script(lines))
     progress = Progress(seeds[1] - seeds[0] + 1)
     totals = sweep(
-        template, *seeds, _create_engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines
+        template, *seeds, create_engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines
     )
     progress.end()
     repros, write_error = write_repros(totals, Path(out))
@@ -350,15 +349,3 @@ def command(
 def _load_script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
     name, text = read_script(path)
     return parse_simulated_script(text, name, nodes)
-
-
-def _create_engine(address: str, jobs: int) -> Engine:
-    """Return the engine that runs the seeds: Dask if `address` is set, else this process or a process pool."""
-    if address:
-        from cluster.sweep.dask_engine import cluster_engine
-
-        return cluster_engine(address)
-    if jobs == 1:
-        return serial_engine
-    check_limits(f"--jobs {jobs}", files=16 + 2 * jobs, processes=4 + 2 * jobs)  # two pipes and two threads for each
-    return process_pool_engine(jobs)

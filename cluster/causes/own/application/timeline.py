@@ -100,7 +100,7 @@ class RequestTimeline:
         for record in self.trace.events_at(step):
             for number, fault in self.strikes.items():
                 is_same = isinstance(record.event, FaultBegan | FaultEnded) and record.event.id == fault.id
-                if is_same and self.requests[number].loss == "response":
+                if is_same and self.requests[number].loss in ("request", "response"):
                     return self.answered.get(number)
         return next(iter(self.list_at_step(step)), None)
 

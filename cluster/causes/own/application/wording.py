@@ -59,6 +59,8 @@ def build_response_arrow(request: RequestRecord, at_s: float, name: Callable[[st
     if request.loss == "connection" and result:  # the caller has given up, so the network is not to blame
         return Step(at_s, f"never read: {result}", sender, receiver, is_blocked=True, is_response=True)
     text = f"lost: {result}" if result else "no response"
+    if request.loss == "request":
+        text = "reset: the request was lost"
     return Step(at_s, text, sender, receiver, "network", is_blocked=True, is_response=True)
 
 
@@ -78,9 +80,9 @@ def describe_aftermath(timeline: RequestTimeline, request: RequestRecord) -> str
     fault = timeline.strikes.get(request.id)
     if fault and fault.kind == "crash":
         parts.append(f"{timeline.name(request.source)} was killed before it read the response (fault {fault.id})")
-    elif request.loss == "response":
+    elif request.loss in ("request", "response"):
         cause = f" (fault {fault.id})" if fault else ""
-        parts.append(f"the response was lost{cause}, and the connection was reset")
+        parts.append(f"the {request.loss} was lost{cause}, and the connection was reset")
     elif fault:
         parts.append(f"fault {fault.id} struck here: {timeline.trace.protocols.name_servers(fault.text)}")
     if request.loss == "connection":

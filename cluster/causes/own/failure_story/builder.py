@@ -40,6 +40,7 @@ _NOUNS = {
     "power": ("power loss", "power losses"),
     "stop": ("shutdown",),
     "disk": ("disk fault",),
+    "lose-request": ("lost request",),
     "lose-response": ("lost response",),
     **{verb: (verb,) for verb in ("pause", "wipe", "action", EXIT)},
     **dict.fromkeys(PARTITION_VERBS, ("partition",)),
@@ -171,7 +172,7 @@ def _select_by_requests(
 
 def _name_struck_request(fault: Fault, request_lines: Sequence[StoryLine]) -> None:
     """Add the moment of a pause or a crash to its line, if the story shows the request at which it struck."""
-    if fault.request is None or fault.verb == "lose-response":
+    if fault.request is None or fault.verb in ("lose-request", "lose-response"):
         return
     if not any(line.request == fault.request for line in request_lines):
         return

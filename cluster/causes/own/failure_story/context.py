@@ -138,7 +138,7 @@ class Context:
             text += f"{',' * is_timed} {trigger.describe_moment(began.targets)}"
         if end and end.reason == "failed":
             text += ", and fails"
-        stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-response") else ()
+        stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-request", "lose-response") else ()
         crashes = [crash for node in stopped for crash in self._crashes[began.at_us, node]]
         request = None
         # Several crashes can wait for one server, and then all strike at once.
@@ -179,6 +179,8 @@ class Context:
             return f"{text}, and {second} again after {length}" if length else text
         if nodes and verb in PREDICATES:
             text = f"{self._name_subjects(nodes)} {format_predicate(verb, len(nodes))}"
+        elif verb == "lose-request":
+            text = f"the request of {began.targets[0]} is lost, and that connection is reset"
         elif verb == "lose-response":
             text = f"the response to {began.targets[0]} is lost, and that connection is reset"
         else:

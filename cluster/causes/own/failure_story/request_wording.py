@@ -46,6 +46,8 @@ def label_request(request: RequestRecord, followed_id: str) -> str:
 def describe_exchange(request: RequestRecord, followed_id: str, *, shows_duration: bool) -> str:
     """Return a text such as `BLPOP jobs 0 → [jobs, J7] after 1.2 s`."""
     text = abridge(request.text, _TEXT_CHARS_MAX, followed_id)
+    if request.loss == "request":
+        return f"{text} → never delivered"
     if not request.result:
         return f"{text} → no response" if request.loss else text
     if request.result == request.text:  # PostgreSQL's response to COMMIT

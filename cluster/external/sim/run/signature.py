@@ -27,6 +27,7 @@ _NOUNS: Final = {
     "wipe": "wipes",
     "loss": "lost messages",
     "dup": "duplicated messages",
+    "lose-request": "lost requests",
     "lose-response": "lost responses",
     "skew": "clock jumps",
     "drift": "clock drift",

@@ -69,6 +69,7 @@ def _outline_server(server: Server) -> Server:
         ports=server.ports,
         proxied=server.ports,
         is_driver=server.is_driver,
+        is_suite=server.is_suite,
         role=server.role and Probe(),
         client=server.client and Client(kind=server.client.kind),
         actions={name: Action(undo=each.undo) for name, each in server.actions.items()},

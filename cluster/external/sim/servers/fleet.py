@@ -13,7 +13,7 @@ from typing import Final
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.external.application.exits import RESTART_DELAY_US, ExitPolicy
+from cluster.external.application.exits import RESTART_DELAY_US, SUITE_STOP_REASON, ExitPolicy
 from cluster.external.programs.crash_logs import build_exit, ends_with_stack_trace, explain_startup_error, trace_error
 from cluster.external.protocol.control import ProblemKind
 from cluster.external.router.launcher import create_files, empty_directory, prepare_cwd
@@ -183,6 +183,12 @@ class ServerFleet:
                 server = member.server
                 self._emit(DriverStopped(self._clock.lab_us, server.node, server.stop_signal or "SIGTERM"))
                 self._stop_gracefully(member, member.program)
+
+    def kill_suites(self) -> None:
+        for member in self._drivers:
+            if member.server.is_suite:
+                member.has_finished = True
+                self.hold_down(member.server.node, SUITE_STOP_REASON)
 
     def _initialize(self, member: _Member) -> None:
         member.has_been_ready = False

@@ -204,9 +204,13 @@ class RequestStriker:
         if self._began_us is None or self._pause is not None or is_stopping:
             return
         now_us = self._clock.lab_us - self._began_us
-        aim = self._aims.find(node, write) or self._choose(node, write, exchanges[-1], now_us)
-        if aim is not None:
-            self._pause = self._aims.prepare(aim, write, exchanges, self._inject)
+        last = exchanges[-1]
+        aim = self._aims.find(node, write, last.point) or self._choose(node, write, last, now_us)
+        if aim and (strike := self._aims.prepare(aim, write, exchanges, self._inject)):
+            if aim.loses_request:
+                self._aims.strike(strike, self._inject)
+            else:
+                self._pause = strike
         self._aims.record(node, write, now_us)
 
     def _choose(self, node: NodeId, write: Write, last: Exchange, now_us: Micros) -> Aim | None:

@@ -146,6 +146,8 @@ class ServerRun(Run):
         self._events.listen(self._leaders.handle_event)
         self._events.listen(self._follow_wipes)
         self._events.listen(self._requests.handle_event)
+        if self._setup.options.is_cell:
+            self._events.listen(self._stop_suites)
         if not has_role_probes:
             self._engine.states.listeners.append(self._leaders.handle_state)
 
@@ -244,6 +246,10 @@ class ServerRun(Run):
                 self._listener(event)
         if self._engine.cluster.roles.has_changed:
             self._events.emit(self._engine.count_traffic())
+
+    def _stop_suites(self, event: Event) -> None:
+        if isinstance(event, FaultBegan):
+            self._nodes.kill_suites()
 
     def _follow_wipes(self, event: Event) -> None:
         if isinstance(event, FaultBegan) and event.kind == "wipe":

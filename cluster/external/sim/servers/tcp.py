@@ -118,8 +118,10 @@ class Endpoint:
                 self.apply_faults()
         if self.receiver is None:
             return
-        if self.reader:
-            self.reader.read_sent(data, self._clock.lab_us)
+        if self.reader and not self.reader.read_sent(data, self._clock.lab_us):
+            self._send(b"reset")
+            self._fail(errno.ECONNRESET)
+            return
         self._link.count_read(len(data))
         self.window_bytes -= len(data)
         for fault in self._link.truncations:

@@ -19,7 +19,12 @@ _IDLE_US: Micros = 5 * SECOND
 _TRANSACTION_STARTS = ("BEGIN", "MULTI")
 _QUEUED = "QUEUED"  # the row of `EXEC` lists such a command
 _ROWS_PER_FAULT = 5  # most of the pane is for the requests
-_STRIKE_PHRASES = {"pause": "paused after", "crash": "killed after", "lose-response": "lost the response to"}
+_STRIKE_PHRASES = {
+    "pause": "paused after",
+    "crash": "killed after",
+    "lose-request": "lost the request",
+    "lose-response": "lost the response to",
+}
 _EMPTY = "No requests yet. faultline decodes PostgreSQL, Redis and HTTP/1 on proxy ports, without TLS."
 
 

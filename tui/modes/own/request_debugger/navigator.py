@@ -198,7 +198,8 @@ def _search(branch: Branch, text: str) -> list[Entry]:
     timeline = branch.requests
     assert timeline is not None, "requests are shown"
     if not text:
-        lost = [entry for entry in timeline.answered.values() if entry.request and entry.request.loss == "response"]
+        answered = timeline.answered.values()
+        lost = [entry for entry in answered if entry.request and entry.request.loss in ("request", "response")]
         return sorted([*timeline.events, *lost], key=lambda entry: entry.index)
     try:
         pattern = parse_pattern_line(text, branch.trace.protocols)

@@ -1,0 +1,14 @@
+"""`faultline app`: tries every fault at every request of an application, and keeps the results in a table.
+
+1. The *baseline* is a run without faults. `runs` has what both `simulated` and `real_time` report about a run.
+2. `units` joins its requests into *units*: a transaction, or else the requests that a program has sent at once.
+3. `plan` makes a *row* of each kind of unit, and a *cell* of each fault that can strike it.
+4. `results` runs each cell on its own, and judges it. A cell has one fault, so it needs no shrinking.
+5. `story` explains a failed cell by its differences from the baseline.
+6. `table` groups the failures, and gives the verdict. `sweep` takes all these steps.
+
+Invariants:
+- A cell passes only if its fault has struck, and the application has worked afterwards.
+- A table passes only if all of its cells have passed, and every request that it was asked to try has a row.
+- Only the results of finished cells are kept, and not their events.
+"""

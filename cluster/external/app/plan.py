@@ -1,0 +1,274 @@
+"""`Plan`: the rows and the cells of a table, chosen from the requests of its baseline."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Final, Literal
+
+import msgspec
+
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.external.app.labels import choose_tags, name_statement, name_unit
+from cluster.external.app.runs import Fault, Run
+from cluster.external.app.units import Unit, list_units
+from cluster.external.application.patterns import Pattern, Write
+from cluster.external.application.points import Point
+from cluster.server_file.model import Server, ServerFile
+
+Column = Literal["request lost", "response lost", "crash", "pause"]
+COLUMNS: Final[tuple[Column, ...]] = ("request lost", "response lost", "crash", "pause")
+_VERBS: Final = {"request lost": "lose-request", "response lost": "lose-response", "crash": "crash", "pause": "pause"}
+
+_DOWN_US: Final[Micros] = 500 * MS  # long enough for a few requests to find the program gone
+_TAIL_MIN_US: Final[Micros] = SECOND  # the ending adds two more seconds of work
+# The third occurrence follows a whole round of the application's work, so recovery can be judged, and it is still
+# early, so the run is short.
+_OCCURRENCE_INDEX: Final = 2
+_RESTART_AFTER_US: Final[Micros] = 2 * SECOND  # from the first request, by when a server has data to lose
+_IDLE_REPLIES_MAX: Final = 3  # a poll has one or two ways to find nothing
+
+
+class Row(msgspec.Struct, frozen=True, kw_only=True):
+    """A kind of unit from the programs of the table `caller`. The restart of a server has no caller and no shapes.
+
+    Attributes:
+        label, tag: See `labels`.
+        count: How often the baseline has sent it.
+    """
+
+    caller: str
+    target: str
+    label: str
+    tag: str = ""
+    shapes: tuple[str, ...] = ()
+    may_write: bool = False
+    count: int = 0
+
+    @property
+    def route(self) -> str:
+        return f"{self.caller} to {self.target}" if self.caller else self.target
+
+    @property
+    def name(self) -> str:
+        return f"{self.label} ({self.tag})" if self.tag else self.label
+
+
+class Cell(msgspec.Struct, frozen=True, kw_only=True):
+    """`request` is the ID of the baseline's request at which it aims, or 0. `is_inside` means inside a transaction."""
+
+    row: Row
+    column: Column
+    fault: Fault
+    request: int = 0
+    is_inside: bool = False
+
+    def describe(self) -> str:
+        if not self.row.caller:
+            return f"restart of {self.row.target}"
+        moment = " after its first statement" if self.is_inside else ""
+        return f"{self.row.route}: {self.row.name}: {self.column}{moment}"
+
+    def is_selected_by(self, pattern: str) -> bool:
+        row = self.row
+        texts = [self.describe(), " ".join((row.route, *row.shapes, self.column))]
+        return any(Pattern(pattern).matches_shapes([text]) for text in texts)
+
+
+class Gap(msgspec.Struct, frozen=True):
+    """Traffic of the baseline at which no fault can be aimed."""
+
+    route: str
+    reason: str
+
+
+class Plan(msgspec.Struct, frozen=True, kw_only=True):
+    """`cells` are in the order in which they run. `omitted_count` counts those that `--only` has left out."""
+
+    rows: tuple[Row, ...]
+    cells: tuple[Cell, ...]
+    gaps: tuple[Gap, ...]
+    request_count: int
+    kind_count: int
+    omitted_count: int = 0
+
+
+def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence[str] = ()) -> Plan:
+    """Plan the table. With `only`, keep just the cells and the gaps that match one of those patterns."""
+    planner = _Planner(file, baseline, pause_us)
+    all_cells = [*planner.list_request_cells(), *planner.list_restarts()]
+    cells = all_cells
+    gaps = planner.list_gaps()
+    if only:
+        cells = [cell for cell in cells if any(map(cell.is_selected_by, only))]
+        gaps = [gap for gap in gaps if any(Pattern(each).matches_shapes([gap.route]) for each in only)]
+    return Plan(
+        rows=tuple(dict.fromkeys(cell.row for cell in cells)),
+        cells=tuple(sorted(cells, key=_rank)),
+        gaps=tuple(gaps),
+        request_count=sum(map(len, planner.kinds)),
+        kind_count=len(planner.kinds),
+        omitted_count=len(all_cells) - len(cells),
+    )
+
+
+def _rank(cell: Cell) -> tuple[bool, bool, bool]:
+    """Most bugs follow a write, and pauses take the longest."""
+    return cell.column == "pause", not cell.row.may_write, bool(cell.row.caller) and not cell.row.may_write
+
+
+class _Planner:
+    def __init__(self, file: ServerFile, baseline: Run, pause_us: Micros) -> None:
+        self._baseline = baseline
+        self._pause_us = pause_us
+        self._servers = {server.node: server for server in file.servers}
+        self._units = list_units(baseline.requests)
+        self._work = [unit for unit in self._units if baseline.began_us <= unit.sent_us < baseline.ended_us]
+        self._tail_us = self._choose_tail_us()
+        kinds = defaultdict[str, list[Unit]](list)
+        for unit in self._work:
+            if self._has_cells(unit.source) and unit.last.point_key and unit.last.sent_us < baseline.ended_us:
+                kinds[unit.last.point_key].append(unit)
+        self.kinds = list(kinds.values())
+
+    def _has_cells(self, node: NodeId) -> bool:
+        return node in self._servers and not self._servers[node].is_suite
+
+    def _name_table(self, node: NodeId) -> str:
+        return self._servers[node].group if node in self._servers else "an unknown process"
+
+    def _name_route(self, unit: Unit) -> str:
+        return f"{self._name_table(unit.source)} to {self._name_table(unit.target)}"
+
+    def _choose_tail_us(self) -> Micros:
+        """Leave even a slow driver the time for two more requests, which show that the application works again."""
+        work = self._baseline.records.result.work
+        successes = sum(kind.succeeded for kind in (work.kinds if work else ()) if kind.is_from_driver)
+        interval_us = (self._baseline.ended_us - self._baseline.began_us) // max(1, successes)
+        return max(_TAIL_MIN_US, 2 * interval_us)
+
+    # ---- requests ---------------------------------------------------------------------------------------------------
+
+    def list_request_cells(self) -> Iterator[Cell]:
+        examples = [units[0] for units in self.kinds]
+        labels = [name_unit(unit) for unit in examples]
+        names = [f"{self._name_route(unit)} {label}" for unit, label in zip(examples, labels, strict=True)]
+        for units, label, tag in zip(self.kinds, labels, choose_tags(names, examples), strict=True):
+            example = units[0]
+            row = Row(
+                caller=self._name_table(example.source),
+                target=self._name_table(example.target),
+                label=label,
+                tag=tag,
+                shapes=example.shapes,
+                may_write=example.may_write,
+                count=len(units),
+            )
+            yield from self._list_cells(row, units)
+
+    def _list_cells(self, row: Row, units: list[Unit]) -> Iterator[Cell]:
+        busy, idle = self._separate_idle(units)
+        unit = busy[min(_OCCURRENCE_INDEX, (len(busy) - 1) // 2)]
+        steps = unit.list_steps()
+        last = len(steps) - 1
+        is_driver = self._servers[unit.source].is_driver
+        if row.may_write:  # to its caller, a lost read is the same as its lost response
+            yield self._build_cell(row, "request lost", unit, last, idle)
+        if unit.is_answered:  # a blocking read may wait for the whole run
+            yield self._build_cell(row, "response lost", unit, last, idle)
+        if is_driver:
+            return
+        if unit.is_answered:
+            yield self._build_cell(row, "crash", unit, last, idle)
+        yield self._build_cell(row, "pause", unit, last, idle)
+        first = next(index for index, step in enumerate(steps) if unit.statements[0] in step)
+        if first < last:  # the program then holds its locks, or what it has read grows stale
+            yield self._build_cell(row, "pause", unit, first, idle)
+
+    def _separate_idle(self, units: list[Unit]) -> tuple[list[Unit], list[Unit]]:
+        """Return the occurrences that have found work, and the others. If none has found any, all will do."""
+        answered = [unit for unit in units if unit.is_answered] or units
+        found = [unit for unit in answered if not unit.has_found_nothing] or answered
+        idle_replies = self._find_idle_replies(units[0])
+        busy = [unit for unit in found if _digest(unit) != idle_replies] or found
+        busy_digests = set(map(_digest, busy))
+        return busy, [unit for unit in answered if _digest(unit) not in busy_digests]
+
+    def _find_idle_replies(self, example: Unit) -> str:
+        """Return the digest of the replies that such a unit gets once the drivers' work is done, or "".
+
+        An empty poll need not look empty: it can return 0, or a row of NULLs.
+        """
+        kind = (example.source, example.target, example.shapes)
+        same = [unit for unit in self._units if unit.is_answered and (unit.source, unit.target, unit.shapes) == kind]
+        drivers = {node for node, server in self._servers.items() if server.is_driver}
+        driven_us = max((unit.sent_us for unit in self._units if unit.source in drivers), default=None)
+        # A single reply could be that of the last job.
+        final = [_digest(unit) for unit in same[-2:] if driven_us is not None and unit.sent_us > driven_us]
+        return final[0] if len(final) == 2 and final[0] == final[1] else ""
+
+    def _build_cell(self, row: Row, column: Column, unit: Unit, step_index: int, idle: list[Unit]) -> Cell:
+        steps = unit.list_steps()
+        request = steps[step_index][-1]
+        known_steps = step_index if column == "request lost" else step_index + 1
+        digests = Counter(each.digest_replies(known_steps) for each in idle)
+        del digests[unit.digest_replies(known_steps)]
+        is_inside = step_index < len(steps) - 1
+        label = name_statement(unit.statements[0]) if is_inside else row.label
+        pattern = Pattern(
+            Write.build([label]).label,
+            point=Point(request.point_key, request.occurrence),
+            idle_replies=tuple(digest for digest, _ in digests.most_common(_IDLE_REPLIES_MAX)),
+        )
+        fault = Fault(
+            verb=_VERBS[column],
+            targets=tuple(node for node, server in self._servers.items() if server.group == row.caller),
+            after=pattern.format(),
+            at_us=(request.ended_us if unit.is_answered else request.sent_us) - self._baseline.began_us,
+            for_us={"crash": _DOWN_US, "pause": self._pause_us}.get(column, 0),
+            tail_us=self._tail_us,
+        )
+        return Cell(row=row, column=column, fault=fault, request=request.id, is_inside=is_inside)
+
+    # ---- restarts and gaps ------------------------------------------------------------------------------------------
+
+    def list_restarts(self) -> Iterator[Cell]:
+        """Restart one server of each table that others call."""
+        work = self._baseline.records.result.work
+        called = {kind.target for kind in (work.kinds if work else ()) if kind.caller != kind.target}
+        first_servers: dict[str, Server] = {}
+        for server in self._servers.values():
+            if server.group in called and not server.is_driver:
+                first_servers.setdefault(server.group, server)
+        at_us = self._choose_restart_us()
+        for server in first_servers.values():
+            fault = Fault(verb="crash", targets=(server.node,), at_us=at_us, for_us=_DOWN_US, tail_us=self._tail_us)
+            yield Cell(row=Row(caller="", target=server.name, label="restart"), column="crash", fault=fault)
+
+    def _choose_restart_us(self) -> Micros:
+        if not self._work:
+            return _RESTART_AFTER_US
+        middle_us = self._work[len(self._work) // 2].sent_us  # a quick suite has ended before the usual time
+        return min(middle_us, self._work[0].sent_us + _RESTART_AFTER_US) - self._baseline.began_us
+
+    def list_gaps(self) -> list[Gap]:
+        work = self._baseline.records.result.work
+        suites = {server.group for server in self._servers.values() if server.is_suite}
+        gaps = []
+        for kind in work.kinds if work else ():
+            # A program that calls itself is never struck, in any protocol.
+            if kind.purpose == "undecoded" and kind.caller != kind.target and kind.caller not in suites:
+                reason = "the traffic is not PostgreSQL, Redis or HTTP/1, or it uses TLS"
+                gaps.append(Gap(f"{kind.caller} to {kind.target}", reason))
+        covered = {(self._name_route(units[0]), shape) for units in self.kinds for shape in units[0].shapes}
+        for unit in self._work:
+            route = self._name_route(unit)
+            if unit.source not in self._servers:
+                gaps.append(Gap(route, "faultline cannot tell which program sends these requests"))
+            elif self._has_cells(unit.source) and (route, unit.main.shape) not in covered and unit.main.point_key:
+                gaps.append(Gap(route, "a transaction was still open at the end of the baseline; raise --for"))
+        return list(dict.fromkeys(gaps))
+
+
+def _digest(unit: Unit) -> str:
+    return unit.digest_replies(len(unit.requests))

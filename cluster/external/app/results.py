@@ -1,0 +1,124 @@
+"""Runs one cell, and decides whether it has passed, has failed, or proves nothing."""
+
+from __future__ import annotations
+
+from typing import Final, Literal, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.causes.own.failure_story.driver_stops import Reach, suspect_stops
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.types import MS, Micros
+from cluster.external.app.runs import Fault, Run, Runner
+from cluster.server_file.model import ServerFile
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import UnexpectedExit
+from cluster.telemetry.verdict import Verdict
+from cluster.text.phrases import join_words
+
+_LATER_STOP_US: Final[Micros] = 271 * MS  # irregular, so that it falls into another part of a driver's loop
+_HARMLESS_PAUSE_US: Final[Micros] = MS
+
+
+class CellResult(msgspec.Struct, frozen=True, kw_only=True):
+    """`checks` are those that a "fail" has violated. `reason` explains an "unknown".
+
+    Attributes:
+        exited: The drivers that the fault has made exit, and that were restarted.
+    """
+
+    state: Literal["pass", "fail", "unknown"]
+    checks: tuple[str, ...] = ()
+    reason: str = ""
+    exited: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+class Trial(NamedTuple):
+    """A cell's result. Only a failure keeps its run, for the story and the repro."""
+
+    result: CellResult
+    run: Run | None = None
+
+
+def try_cell(runner: Runner, fault: Fault, *, is_work_endless: bool) -> Trial:
+    """`is_work_endless` means that the baseline's requests continued until the run was ended."""
+    try:
+        run = runner.run_cell(fault)
+        if _list_blamed_on_stop(run):
+            run = runner.run_cell(replace(fault, tail_us=fault.tail_us + _LATER_STOP_US))
+        result = judge_run(runner.file, run, is_work_endless=is_work_endless)
+        if result.state == "fail" and any(server.is_suite for server in runner.file.servers):
+            result = _rule_out_stopped_suite(runner, fault, result)
+    except (EnvironmentFailed, UsageError) as error:  # the other cells may well run
+        return Trial(CellResult(state="unknown", reason=f"the run failed: {error}"))
+    if result.state != "fail":
+        return Trial(result)
+    return Trial(result, replace(run))  # the copy has none of the cached values, which need not cross to the parent
+
+
+def judge_run(file: ServerFile, run: Run, *, is_work_endless: bool) -> CellResult:
+    violated = list(run.records.violations)
+    if run.strike is None:
+        reason = "the fault never struck, because its request did not come again"
+        if violated:
+            reason += f", but {display_check(violated[0])} failed even so"
+        return CellResult(state="unknown", reason=reason)
+    exited = _list_exited_drivers(file, run)
+    blamed_on_stop = _list_blamed_on_stop(run)
+    if checks := tuple(check for check in violated if check not in blamed_on_stop):
+        return CellResult(state="fail", checks=checks, exited=exited)
+    if blamed_on_stop:
+        reason = (
+            f"{blamed_on_stop[0]} failed, but perhaps only because faultline stopped a driver between two steps; "
+            "let the driver catch its stop signal, and finish its work"
+        )
+    elif run.verdict is not Verdict.PASS and not (run.verdict is Verdict.VIOLATION and violated):
+        reason = run.reason
+    elif exited and not file.checks:
+        reason = f"{join_words(exited)} exited with an error, and the file has no check that could judge the result"
+    else:
+        reason = _doubt_recovery(run, is_work_endless=is_work_endless)
+    notes = run.records.result.notes
+    return CellResult(state="unknown" if reason else "pass", reason=reason, exited=exited, notes=notes)
+
+
+def _list_exited_drivers(file: ServerFile, run: Run) -> tuple[str, ...]:
+    names = {server.node: server.name for server in file.servers if server.is_driver and not server.is_suite}
+    exits = (event for event in run.records.context if isinstance(event, UnexpectedExit))
+    return tuple(dict.fromkeys(names[each.process] for each in exits if each.process in names and each.exit_code))
+
+
+def _list_blamed_on_stop(run: Run) -> list[str]:
+    """Return the failed checks that name only the work which a driver's stop signal has interrupted."""
+    checks = []
+    for check in run.records.violations:
+        suspicion = suspect_stops(run.records, check)
+        if suspicion and suspicion.reach is Reach.ALL:
+            checks.append(check)
+    return checks
+
+
+def _doubt_recovery(run: Run, *, is_work_endless: bool) -> str:
+    """An application that has stopped working passes most checks."""
+    work = run.records.result.work
+    if work is None:
+        return "the run ended before the final checks"
+    if work.doubt:
+        return work.doubt
+    has_worked = any(kind.after for kind in work.kinds if kind.is_from_driver and kind.is_work)
+    if is_work_endless and not has_worked:
+        return "no request succeeded after the fault, although the baseline's continued to its end"
+    return ""
+
+
+def _rule_out_stopped_suite(runner: Runner, fault: Fault, result: CellResult) -> CellResult:
+    """A suite that stops halfway can fail a check by itself. So stop it at that point, by a fault without effect."""
+    control = runner.run_cell(replace(fault, verb="pause", for_us=_HARMLESS_PAUSE_US))
+    if control.strike is None:
+        return CellResult(state="unknown", reason="a check failed, but the run that should confirm it missed the point")
+    if checks := tuple(check for check in result.checks if check not in control.records.violations):
+        return replace(result, checks=checks)
+    reason = f"{display_check(result.checks[0])} also fails if the suite is stopped at this point without the fault"
+    return CellResult(state="unknown", reason=reason)

@@ -1,0 +1,137 @@
+"""`Table`: the results of the cells so far, their failures by cause, and the verdict."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from string import ascii_lowercase
+
+from cluster.core.types import Micros
+from cluster.external.app.plan import Cell, Plan
+from cluster.external.app.results import CellResult
+from cluster.external.app.story import CellStory
+from cluster.server_file.model import ServerFile
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
+from cluster.text.phrases import format_count
+
+
+@dataclass(eq=False)
+class Failure:
+    """The cells that fail one check, and in which the fault strikes the same table. One bug usually explains them.
+
+    Attributes:
+        stories: That of each cell.
+        example: The cell whose run is saved as `repro`, with its `page`. Both are "" if they could not be written.
+    """
+
+    letter: str
+    check: str
+    example: Cell
+    stories: dict[Cell, CellStory] = field(default_factory=dict)
+    repro: str = ""
+    page: str = ""
+
+    @property
+    def story(self) -> CellStory:
+        return self.stories[self.example]
+
+
+@dataclass
+class Table:
+    """It has no `plan` until the baseline has passed.
+
+    Attributes:
+        stop: The verdict of a table that ended before its cells, or before all of them had run.
+        baseline_story: Why the baseline has failed a check, if it has.
+        remarks: The notes and warnings of the baseline, and those about the table itself.
+    """
+
+    file: ServerFile
+    pause_us: Micros
+    plan: Plan | None = None
+    results: dict[Cell, CellResult] = field(default_factory=dict)
+    failures: list[Failure] = field(default_factory=list)
+    stop: RunVerdict | None = None
+    baseline_story: CellStory | None = None
+    remarks: list[str] = field(default_factory=list)
+
+    @property
+    def cells(self) -> tuple[Cell, ...]:
+        return self.plan.cells if self.plan else ()
+
+    def list_cells(self, state: str) -> list[Cell]:
+        return [cell for cell, result in self.results.items() if result.state == state]
+
+    def add_failure(self, cell: Cell, check: str, story: CellStory) -> Failure:
+        """Add a cell to its group. It becomes the example if it fails fewer checks, because its story is clearer."""
+        failure = self._find_group(cell, check)
+        if failure is None:
+            failure = Failure(_name_letter(len(self.failures)), check, cell)
+            self.failures.append(failure)
+        elif len(self.results[cell].checks) < len(self.results[failure.example].checks):
+            failure.example = cell
+        failure.stories[cell] = story
+        return failure
+
+    def _find_group(self, cell: Cell, check: str) -> Failure | None:
+        for failure in self.failures:
+            if failure.check == check and _name_victim(failure.example) == _name_victim(cell):
+                return failure
+        return None
+
+    def list_letters(self, cell: Cell) -> list[str]:
+        return [failure.letter for failure in self.failures if cell in failure.stories]
+
+    def derive_verdict(self) -> RunVerdict:
+        faults = format_count(len(self.cells), "fault")
+        failed_count = len(self.list_cells("fail"))
+        if failed_count:
+            verb = "breaks" if failed_count == 1 else "break"
+            reason = f"{failed_count:,} of {format_count(len(self.results), 'fault')} {verb} a check"
+            if self.stop is None:
+                return RunVerdict(Verdict.VIOLATION, reason)
+            return RunVerdict(Verdict.VIOLATION, f"{reason}; {self.stop.reason}", self.stop.abort_code)
+        if self.stop:
+            return self.stop
+        assert self.plan is not None
+        if vacuity := self._explain_lack_of_rows(self.plan):
+            return RunVerdict(Verdict.VACUOUS, vacuity)
+        if unknown := self.list_cells("unknown"):
+            verb = "has" if len(unknown) == 1 else "have"
+            return RunVerdict(Verdict.UNKNOWN, f"no check failed, but {len(unknown):,} of {faults} {verb} no result")
+        if self.plan.gaps:
+            route = self.plan.gaps[0].route
+            return RunVerdict(
+                Verdict.UNKNOWN,
+                f"no check failed in {faults}, but the traffic from {route} was not tried; "
+                "to test only the rest, select it with --only",
+            )
+        return RunVerdict(Verdict.PASS, f"{faults} tried, and none breaks a check")
+
+    def _explain_lack_of_rows(self, plan: Plan) -> str:
+        if plan.kind_count:
+            return ""
+        if plan.gaps:
+            return f"no request can be struck: from {plan.gaps[0].route}, {plan.gaps[0].reason}"
+        if any(server.is_suite for server in self.file.servers):
+            return (
+                "only the suite sent requests, and its own are never struck. If it runs the application in its own "
+                "process, start the application as a server instead. If the application calls no other server, "
+                "replace suite = true by a driver"
+            )
+        return "the programs sent only routine requests, such as logins and health checks, which are never struck"
+
+    def interrupt(self, error: str = "") -> None:
+        """Record that Ctrl-C, or else `error`, has ended the table."""
+        rest = f"{len(self.cells) - len(self.results):,} of {format_count(len(self.cells), 'fault')} did not run"
+        reason = f"{error or 'interrupted'}, so {rest if self.plan else 'no fault was tried'}"
+        self.stop = RunVerdict(Verdict.UNKNOWN, reason, ExitCode.ENVIRONMENT if error else ExitCode.INTERRUPTED)
+
+
+def _name_victim(cell: Cell) -> str:
+    return cell.row.caller or f"restart of {cell.row.target}"
+
+
+def _name_letter(index: int) -> str:
+    """Return a to z, and then a2 to z2."""
+    round_number, position = divmod(index, len(ascii_lowercase))
+    return ascii_lowercase[position] + (str(round_number + 1) if round_number else "")

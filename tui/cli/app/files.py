@@ -1,0 +1,81 @@
+"""`TableFiles`: writes the repro and the page of each failure, and the page of the table. No error here ends it."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from cluster.causes.own.diagnosis import Diagnosis
+from cluster.external.app.runs import Run, Runner
+from cluster.external.app.table import Failure, Table
+from cluster.telemetry.check_names import display_check
+from cluster.text.output_files import write_atomically
+from tui.browser.run_page.page import Page
+from tui.browser.run_page.timeline import Timeline
+from tui.cli.app.commands import Commands
+from tui.cli.app.page import render_table_page
+from tui.cli.exits import GOOD, print_error
+from tui.cli.own.pages import read_server_file
+
+_STEM_CHARS_MAX = 40
+
+
+class TableFiles:
+    """`page` replaces the usual path of the table's page, unless it is ""."""
+
+    def __init__(self, runner: Runner, commands: Commands, out: Path, page: str) -> None:
+        self._runner = runner
+        self._commands = commands
+        self._out = out
+        self._stem = _name_application(runner.file.path)
+        self._page = Path(page) if page else out / f"app-{self._stem}.html"
+        self._names: dict[Failure, str] = {}
+        self._errors: list[str] = []
+
+    def save_failure(self, failure: Failure, run: Run, diagnosis: Diagnosis) -> None:
+        suffix, content = self._runner.encode_failure(run, diagnosis)
+        repro = self._out / f"{self._name_failure(failure)}{suffix}"
+        failure.repro = self._write(repro, content)
+        command = self._commands.format_again(failure.example)
+        if run.outcome:
+            command = (
+                f"# Repeat this run exactly:\n{self._commands.format_replay(repro.name)}\n# Or its row:\n{command}"
+            )
+        sources = {"Command": command, **read_server_file(self._runner.file)}
+        details = [("cell", failure.example.describe())]
+        page = Page(Timeline(run.items), run.verdict, details, sources, self._commands.secrets, diagnosis)
+        failure.page = self._write(repro.with_suffix(".html"), page.render().encode())
+
+    def _name_failure(self, failure: Failure) -> str:
+        if failure not in self._names:
+            name = _to_file_name(f"repro {self._stem} {display_check(failure.check)}")
+            is_taken = name in self._names.values()
+            self._names[failure] = f"{name}-{failure.letter}" if is_taken else name
+        return self._names[failure]
+
+    def save_table(self, table: Table) -> str:
+        """Return the page's path, or "" if it was not written."""
+        path = self._write(self._page, render_table_page(table, self._commands, self._page).encode())
+        for error in dict.fromkeys(self._errors):
+            print_error(error, GOOD)
+        return path
+
+    def _write(self, path: Path, content: bytes) -> str:
+        try:
+            path.parent.mkdir(parents=True, exist_ok=True)
+            write_atomically(path, content)
+        except OSError as error:
+            self._errors.append(f"cannot save {path}: {error.strerror}")
+            return ""
+        return str(path)
+
+
+def _name_application(path: str) -> str:
+    """Return `shop` for `shop.toml`, and also for `shop/app.toml`."""
+    file = Path(path).absolute()
+    stem = file.parent.name if file.stem == "app" else file.stem
+    return _to_file_name(stem[:_STEM_CHARS_MAX]) or "app"
+
+
+def _to_file_name(text: str) -> str:
+    return "-".join(re.findall(r"\w+", text, re.ASCII))

@@ -1,0 +1,173 @@
+"""Lays out a table's rows and marks. Every cell has run, and only the display is shortened."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from itertools import groupby
+from typing import Final, NamedTuple
+
+from rich.cells import cell_len, set_cell_size
+
+from cluster.external.app.plan import COLUMNS, Cell, Column, Row
+from cluster.external.app.table import Table
+from cluster.text.durations import format_duration
+from cluster.text.phrases import format_count, join_words
+from cluster.text.plaintext import mask_controls
+from cluster.text.wrapping import wrap_words
+
+PASSED: Final = "✓"
+FAILED: Final = "✖"
+UNKNOWN: Final = "?"
+WAITING: Final = "·"
+DRIVER_EXITED: Final = "*"
+
+_COLUMN_CELLS: Final = {"request lost": 7, "response lost": 8, "crash": 5, "pause": 5}
+_ROUTE_CELLS_MAX: Final = 24
+_LABEL_CELLS_MIN: Final = 12
+
+Paint = Callable[[str, str], str]  # takes a text, and the mark whose color it gets
+
+
+class GridRow(NamedTuple):
+    """One row of the table, or several neighbours with equal marks."""
+
+    rows: tuple[Row, ...]
+    marks: tuple[str, ...]
+
+    @property
+    def has_passed(self) -> bool:
+        return set(self.marks) <= {"", PASSED}
+
+    @property
+    def is_waiting(self) -> bool:
+        return WAITING in self.marks and set(self.marks) <= {"", PASSED, WAITING}
+
+
+def list_grid_rows(table: Table) -> list[GridRow]:
+    cells = defaultdict[tuple[Row, Column], list[Cell]](list)
+    for cell in table.cells:
+        cells[cell.row, cell.column].append(cell)
+    rows = table.plan.rows if table.plan else ()
+    return [GridRow((row,), tuple(choose_mark(table, cells[row, column]) for column in COLUMNS)) for row in rows]
+
+
+def choose_mark(table: Table, cells: Sequence[Cell]) -> str:
+    """Return the worst result of the cells in one place. A transaction has two pauses."""
+    if not cells:
+        return ""
+    if letters := sorted({letter for cell in cells for letter in table.list_letters(cell)}):
+        return FAILED + "".join(letters)
+    results = [table.results[cell] for cell in cells if cell in table.results]
+    if any(result.state == "unknown" for result in results):
+        return UNKNOWN
+    if len(results) < len(cells):
+        return WAITING
+    return PASSED + DRIVER_EXITED if any(result.exited for result in results) else PASSED
+
+
+def list_headings(table: Table) -> list[tuple[str, str]]:
+    return [("request", "lost"), ("response", "lost"), ("crash", "after"), ("pause", format_duration(table.pause_us))]
+
+
+def format_grid(table: Table, width: int, rows_max: int | None, paint: Paint) -> list[str]:
+    """Return the headings and the rows. Above `rows_max`, count the rows that say least instead of showing them."""
+    rows = list_grid_rows(table)
+    summaries: list[str] = []
+    if rows_max is not None and len(rows) > rows_max:
+        rows, summaries = _shorten(rows, rows_max)
+    lines = list(_format_rows(table, rows, width, paint)) if rows else []
+    for summary in summaries:
+        lines += wrap_words(mask_controls(summary), width, next_prefix="  ")
+    return lines
+
+
+def _shorten(rows: list[GridRow], rows_max: int) -> tuple[list[GridRow], list[str]]:
+    passed = [each for each in rows if each.has_passed]
+    shown = [each for each in rows if not each.has_passed]
+    if not shown:  # a pass must show what was tried, and the writes matter most
+        shown = [each for each in rows if each.rows[0].may_write][: rows_max - 1]
+        passed = [each for each in rows if each not in shown]
+    summaries = [f"{_count_rows(passed, is_rest=bool(shown))}: all {PASSED}"] if passed else []
+    if len(shown) + len(summaries) > rows_max:
+        shown = list(_merge_neighbours(shown))
+    waiting = [each for each in shown if each.is_waiting]
+    excess = len(shown) + len(summaries) - rows_max
+    if waiting and excess > 0:
+        omitted = waiting[-(excess + 1) :]
+        shown = [each for each in shown if each not in omitted]
+        summaries.append(f"{_count_rows(omitted, is_rest=True)}: not finished")
+    return shown, summaries
+
+
+def _merge_neighbours(rows: list[GridRow]) -> Iterator[GridRow]:
+    for (_, marks), group in groupby(rows, key=lambda each: (each.rows[0].route, each.marks)):
+        yield GridRow(tuple(row for each in group for row in each.rows), marks)
+
+
+def _count_rows(grid_rows: Sequence[GridRow], *, is_rest: bool) -> str:
+    rows = [row for each in grid_rows for row in each.rows]
+    parts = []
+    if count := sum(bool(row.caller) for row in rows):
+        parts.append(format_count(count, "other request" if is_rest else "request"))
+    if restarted := [row.target for row in rows if not row.caller]:
+        parts.append(f"a restart of {join_words(restarted, 'or')}")
+    return ", and ".join(parts)
+
+
+def _format_rows(table: Table, rows: list[GridRow], width: int, paint: Paint) -> Iterator[str]:
+    headings = list_headings(table)
+    widths = []
+    for index, column in enumerate(COLUMNS):
+        texts = [*headings[index], *(each.marks[index] for each in rows)]
+        widths.append(max(_COLUMN_CELLS[column], *map(cell_len, texts)))
+    routes = [mask_controls(each.rows[0].route) for each in rows]
+    route_cells = min(max(map(cell_len, routes)), _ROUTE_CELLS_MAX)
+    room = max(_LABEL_CELLS_MIN, width - 1 - route_cells - sum(widths) - len(widths) - 1)
+    labels = _fit_labels(rows, room)
+    label_cells = max(map(cell_len, labels))
+    for line in zip(*headings, strict=True):
+        texts = (text.center(size) for text, size in zip(line, widths, strict=True))
+        yield paint(" ".join([" " * (route_cells + 1 + label_cells), *texts]).rstrip(), WAITING)
+    for each, route, label in zip(rows, routes, labels, strict=True):
+        marks = (_place_mark(mark, size, paint) for mark, size in zip(each.marks, widths, strict=True))
+        yield " ".join([_pad(route, route_cells), _pad(label, label_cells), *marks]).rstrip()
+
+
+def _place_mark(mark: str, size: int, paint: Paint) -> str:
+    """Keep the first glyphs of a column below each other, however many letters follow them."""
+    indent = min((size - 1) // 2, size - len(mark))
+    return " " * indent + paint(mark, mark[:1]) + " " * (size - indent - len(mark))
+
+
+def _fit_labels(rows: list[GridRow], room: int) -> list[str]:
+    """Shorten each label, but keep the end that tells it from the others."""
+    labels = []
+    seen = Counter[tuple[str, str]]()
+    for each in rows:
+        row = each.rows[0]
+        suffix = f" ({row.tag})" if row.tag else ""
+        if others := len(each.rows) - 1:
+            suffix += f" and the next {others}" if others > 1 else " and the next"
+        label = _shorten_label(row.label, suffix, room)
+        seen[row.route, label] += 1
+        if (count := seen[row.route, label]) > 1:
+            label = _shorten_label(row.label, f"{suffix} #{count}", room)
+        labels.append(label)
+    return labels
+
+
+def _shorten_label(label: str, suffix: str, room: int) -> str:
+    label = mask_controls(label)
+    suffix = mask_controls(suffix)
+    if cell_len(label + suffix) > room:  # the table's name says more than `COMMIT` does
+        label = label.removesuffix("; COMMIT")
+    return _cut(_cut(label, max(_LABEL_CELLS_MIN // 2, room - cell_len(suffix))) + suffix, room)
+
+
+def _cut(text: str, size: int) -> str:
+    return text if cell_len(text) <= size else f"{set_cell_size(text, size - 1)}…"
+
+
+def _pad(text: str, size: int) -> str:
+    return set_cell_size(_cut(text, size), size)

@@ -1,0 +1,111 @@
+"""Renders a table as one HTML page, with every row and the story of every failed cell."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+from cluster.external.app.story import CellStory
+from cluster.external.app.table import Failure, Table
+from cluster.text.phrases import format_count, join_words
+from tui.browser.run_page.page import escape_text, render_document
+from tui.cli.app import wording
+from tui.cli.app.commands import Commands
+from tui.cli.app.grid import DRIVER_EXITED, FAILED, PASSED, UNKNOWN, WAITING, list_grid_rows, list_headings
+
+_MARK_STYLES: Final = {PASSED: "leader", FAILED: "fail", UNKNOWN: "fault", WAITING: "faint"}
+_LINE_STYLES: Final = {"same": "", "fault": "fault", "added": "ok", "missing": "info"}
+
+
+def render_table_page(table: Table, commands: Commands, path: Path) -> str:
+    page = _TablePage(table, commands, path)
+    title = f"{wording.name_verdict(table.derive_verdict())}: {os.path.basename(table.file.path)}"
+    return render_document(page.escape(title), page.list_parts())
+
+
+class _TablePage:
+    def __init__(self, table: Table, commands: Commands, path: Path) -> None:
+        self._table = table
+        self._commands = commands
+        self._folder = path.absolute().parent
+
+    def escape(self, text: str) -> str:
+        return escape_text(text, self._commands.secrets)
+
+    def list_parts(self) -> Iterator[str]:
+        table = self._table
+        yield f"<p><b>{self.escape(table.derive_verdict().reason)}</b></p>"
+        if table.baseline_story:
+            yield f"<h2>{self.escape(table.baseline_story.headline)}</h2>{self._render_story(table.baseline_story)}"
+        if table.plan:
+            yield f"<p>{self.escape(wording.describe_baseline(table))}</p>"
+            yield from self._render_grid()
+            for failure in table.failures:
+                yield from self._render_failure(failure)
+            yield from self._render_unknown()
+            yield self._render_list("Not tried", wording.list_untried(table))
+        notes = [f"{cell.describe()}: {note}" for cell, result in table.results.items() for note in result.notes]
+        yield self._render_list("Notes", [*table.remarks, *notes])
+        yield f"<h2>Command</h2><pre>{self.escape(self._commands.format_table())}</pre>"
+
+    def _render_grid(self) -> Iterator[str]:
+        headings = "".join(f"<th>{first}<br>{second}</th>" for first, second in list_headings(self._table))
+        yield f'<div class="scroll"><table class="cells"><tr><th></th><th></th>{headings}</tr>'
+        for each in list_grid_rows(self._table):
+            [row] = each.rows
+            name = self.escape(row.name)
+            if row.shapes:
+                shapes = self.escape(
+                    "\n".join((*row.shapes, f"Sent {format_count(row.count, 'time')} without faults."))
+                )
+                name = f"<details><summary>{name}</summary><pre>{shapes}</pre></details>"
+            marks = "".join(map(self._render_mark, each.marks))
+            yield f"<tr><td>{self.escape(row.route)}</td><td>{name}</td>{marks}</tr>"
+        yield "</table></div>"
+        legend = f"{PASSED} passes, {FAILED} breaks a check, {UNKNOWN} has no result, and {WAITING} did not run."
+        if drivers := wording.list_exited_drivers(self._table):
+            legend += f" With {DRIVER_EXITED}, the fault made {join_words(drivers, 'or')} exit, and it was restarted."
+        yield f'<p class="summary">{self.escape(legend)} A label\'s +2 counts the other statements of its request.</p>'
+
+    def _render_mark(self, mark: str) -> str:
+        content = mark
+        if mark.startswith(FAILED):
+            letters = [failure.letter for failure in self._table.failures if failure.letter in mark]
+            content = FAILED + "".join(f'<a href="#failure-{letter}">{letter}</a>' for letter in letters)
+        return f'<td class="mark {_MARK_STYLES.get(mark[:1], "")}">{content}</td>'
+
+    def _render_failure(self, failure: Failure) -> Iterator[str]:
+        heading = self.escape(wording.describe_failure(failure))
+        yield f'<h2 id="failure-{failure.letter}"><span class="fail">{FAILED}{failure.letter}</span> {heading}</h2>'
+        yield self._render_story(failure.story)
+        yield f'<p class="summary">{wording.MARKS_LEGEND}</p>'
+        if failure.page:
+            link = quote(os.path.relpath(Path(failure.page).absolute(), self._folder), errors="surrogateescape")
+            yield f'<p><a href="{link}">The picture and the logs of this run</a></p>'
+        commands = [self._commands.format_debug(failure.repro)] if failure.repro else []
+        commands.append(self._commands.format_again(failure.example))
+        text = self.escape("\n".join(commands))
+        yield f"<pre>{text}</pre>"
+        for cell, story in failure.stories.items():
+            if cell is not failure.example:
+                summary = self.escape(f"{cell.describe()}: {story.headline}")
+                yield f"<details><summary>{summary}</summary>{self._render_story(story)}</details>"
+
+    def _render_story(self, story: CellStory) -> str:
+        rows = []
+        for line in story.lines:
+            cells = f"<td>{wording.MARKS[line.mark]}</td><td>{self.escape(line.text)}</td>"
+            rows.append(f'<tr class="{_LINE_STYLES[line.mark]}">{cells}</tr>')
+        advice = "".join(f"<p>{self.escape(text)}</p>" for text in story.advice)
+        return f"<table>{''.join(rows)}</table>{advice}"
+
+    def _render_unknown(self) -> Iterator[str]:
+        for reason, cells in wording.group_unknown(self._table).items():
+            yield self._render_list(f"{UNKNOWN} {reason}", [cell.describe() for cell in cells])
+
+    def _render_list(self, heading: str, texts: list[str]) -> str:
+        items = "".join(f"<li>{self.escape(text)}</li>" for text in texts)
+        return f"<h2>{self.escape(heading)}</h2><ul>{items}</ul>" if texts else ""

@@ -1,0 +1,163 @@
+"""Formats a table for the terminal: while it fills in, and at the end."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from cluster.external.app.story import CellStory
+from cluster.external.app.table import Failure, Table
+from cluster.runtime.standard_streams import TerminalText
+from cluster.telemetry.verdict import Verdict
+from cluster.text.phrases import join_words
+from cluster.text.plaintext import mask_controls
+from cluster.text.wrapping import wrap_words
+from tui.cli.app import wording
+from tui.cli.app.commands import Commands
+from tui.cli.app.grid import DRIVER_EXITED, FAILED, PASSED, UNKNOWN, WAITING, format_grid
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.report_style import ReportStyle
+from tui.cli.script_report import Row
+
+_GRID_ROWS_MAX: Final = 14  # with the headings and the verdict, they fill 24 rows
+_PIPE_COLUMNS: Final = 120  # for the table alone, since each other row stays one line there
+_HEADLINES_MAX: Final = 5  # below a table that is still filling in
+_REASONS_MAX: Final = 4
+# The SGR parameters, by mark or by verdict.
+_COLORS: Final = {
+    PASSED: "32",
+    FAILED: "1;31",
+    UNKNOWN: "1;33",
+    WAITING: "2",
+    "same": "",
+    "fault": "33",
+    "added": "36",
+    "missing": "35",
+    "PASS": "1;32",
+    "VIOLATION": "1;31",
+}
+
+
+def format_live_table(table: Table, style: ReportStyle, height: int) -> TerminalText:
+    """Return at most `height` lines, none of which the terminal wraps."""
+    report = _Report(table, style)
+    headlines = [report.format_headline(failure, lines_max=1)[0] for failure in table.failures[:_HEADLINES_MAX]]
+    heading = report.wrap(wording.describe_baseline(table))
+    rows_max = max(1, height - len(heading) - len(headlines) - len(("request", "lost", "a wrapped summary")))
+    grid = format_grid(table, style.width, rows_max, report.paint)
+    return TerminalText("\n".join([*heading, *grid, *headlines][:height]))
+
+
+def format_report(
+    table: Table, style: ReportStyle, commands: Commands, page: str, *, has_details: bool
+) -> TerminalText:
+    report = _Report(table, style)
+    lines = [*report.list_opening(), *report.list_results(has_details=has_details)]
+    rows = [*report.list_remarks(has_details=has_details), *_list_next_steps(table, commands, page)]
+    verdict = table.derive_verdict()
+    rows.append(("verdict", f"{wording.name_verdict(verdict)}: {verdict.reason}"))
+    lines += ["", *style.format_rows((label, with_launcher_name(text)) for label, text in rows)]
+    return TerminalText("\n".join(lines).lstrip("\n"))
+
+
+def _list_next_steps(table: Table, commands: Commands, page: str) -> Iterator[Row]:
+    if page:
+        yield "page", page
+    if table.baseline_story:
+        yield "debug", commands.format_run_without_faults()
+    for failure in table.failures[:1]:
+        if failure.repro:
+            yield "debug", commands.format_debug(failure.repro)
+        yield "repeat", commands.format_again(failure.example)
+
+
+class _Report:
+    def __init__(self, table: Table, style: ReportStyle) -> None:
+        self._table = table
+        self._style = style
+
+    def paint(self, text: str, kind: str) -> str:
+        return self._style.paint(text, _COLORS.get(kind, ""))
+
+    def wrap(self, text: str, indent: int = 0, lines_max: int | None = None) -> list[str]:
+        """Wrap a text for a column that starts at `indent`."""
+        return wrap_words(mask_controls(text), self._style.width - 1 - indent, split_long=True, lines_max=lines_max)
+
+    def _hang(self, prefix: str, kind: str, text: str, color: str = "", lines_max: int | None = None) -> list[str]:
+        first, *rest = (self._style.paint(line, color) for line in self.wrap(text, len(prefix), lines_max))
+        return [self.paint(prefix, kind) + first, *(" " * len(prefix) + line for line in rest)]
+
+    def list_opening(self) -> Iterator[str]:
+        table = self._table
+        if story := table.baseline_story:
+            yield from self._hang("VIOLATION  ", "VIOLATION", story.headline, "1")
+            yield from self._list_story(story)
+        if not table.results:
+            return
+        verdict = table.derive_verdict()
+        word = wording.name_verdict(verdict)
+        kind = word if word in _COLORS else UNKNOWN
+        yield from self._hang(f"{word}  ", kind, verdict.reason.partition("; ")[0], "1")
+        yield from self.wrap(wording.describe_baseline(table))
+
+    def list_results(self, *, has_details: bool) -> Iterator[str]:
+        table = self._table
+        if not table.results:
+            return
+        rows_max = None if has_details else _GRID_ROWS_MAX
+        yield from format_grid(table, min(self._style.width, _PIPE_COLUMNS), rows_max, self.paint)
+        stories = []
+        for failure in table.failures:
+            yield ""
+            yield from self.format_headline(failure)
+            for cell in failure.stories if has_details else [failure.example]:
+                if has_details:
+                    yield from self._hang("    ", "", cell.describe(), "1")
+                stories.append(failure.stories[cell])
+                yield from self._list_story(failure.stories[cell])
+            if failure.repro:
+                yield self.paint(mask_controls(f"      saved as {failure.repro}"), WAITING)
+        if any(line.mark in ("added", "missing") for story in stories for line in story.lines):
+            yield ""
+            yield self.paint(f"    {wording.MARKS_LEGEND}", WAITING)
+        yield from self._list_unknown(has_details=has_details)
+
+    def format_headline(self, failure: Failure, lines_max: int | None = None) -> list[str]:
+        return self._hang(f"{FAILED}{failure.letter}  ", FAILED, wording.describe_failure(failure), "1", lines_max)
+
+    def _list_story(self, story: CellStory) -> Iterator[str]:
+        for line in story.lines:
+            yield from self._hang(f"    {wording.MARKS[line.mark]} ", line.mark, line.text, _COLORS[line.mark])
+        for advice in story.advice:
+            yield from self._hang("    ", "", advice)
+
+    def _list_unknown(self, *, has_details: bool) -> Iterator[str]:
+        groups = list(wording.group_unknown(self._table).items())
+        shown = groups if has_details else groups[:_REASONS_MAX]
+        for reason, cells in shown:
+            yield ""
+            yield from self._hang(f"{UNKNOWN}   ", UNKNOWN, with_launcher_name(reason), "1")
+            names = [cell.describe() for cell in cells]
+            if len(names) > 1 and not has_details:
+                names = [f"{names[0]}, and {len(names) - 1} more"]
+            for name in names:
+                yield from self._hang("      ", "", name)
+        if len(groups) > len(shown):
+            yield f"    {len(groups) - len(shown)} more reasons are on the page, and in --details"
+
+    def list_remarks(self, *, has_details: bool) -> Iterator[Row]:
+        table = self._table
+        if drivers := wording.list_exited_drivers(table):
+            yield PASSED + DRIVER_EXITED, f"the fault made {join_words(drivers, 'or')} exit, and it was restarted"
+        for remark in table.remarks:
+            yield "note", remark
+        for cell, result in table.results.items() if has_details else ():
+            for note in result.notes:
+                yield "note", f"{cell.describe()}: {note}"
+        if table.plan is None or not table.results:
+            return
+        # After a violation, only the traffic without a row is worth the room.
+        is_violated = table.derive_verdict().kind is Verdict.VIOLATION and not has_details
+        untried = wording.list_untried(table)
+        for text in untried[: len(table.plan.gaps)] if is_violated else untried:
+            yield "not tried", text

@@ -1,0 +1,18 @@
+"""Turns `--engine` and `--jobs` into the engine of a sweep."""
+
+from __future__ import annotations
+
+from cluster.processes.limits import check_limits
+from cluster.sweep.engines import Engine, process_pool_engine, serial_engine
+
+
+def create_engine(address: str, jobs: int) -> Engine:
+    """Return the engine that distributes the runs: Dask if `address` is set, else this process or a process pool."""
+    if address:
+        from cluster.sweep.dask_engine import cluster_engine
+
+        return cluster_engine(address)
+    if jobs == 1:
+        return serial_engine
+    check_limits(f"--jobs {jobs}", files=16 + 2 * jobs, processes=4 + 2 * jobs)  # two pipes and two threads for each
+    return process_pool_engine(jobs)
