@@ -10,5 +10,5 @@
 Invariants:
 - A cell passes only if its fault has struck, and the application has worked afterwards.
 - A table passes only if all of its cells have passed, and every request that it was asked to try has a row.
-- Only the results of finished cells are kept, and not their events.
+- Of the finished cells, only the example of each failure keeps its events.
 """

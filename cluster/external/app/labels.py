@@ -11,6 +11,7 @@ from cluster.external.app.units import Unit
 from cluster.telemetry.traffic import RequestRecord
 
 _SHAPE_CHARS_MAX: Final = 30  # about what a row has room for at 80 columns
+_SQL_KEYWORDS: Final = ("AND", "AS", "BY", "FROM", "IN", "IS", "NOT", "ON", "OR", "WHERE")  # they name nothing
 _WORD: Final = re.compile(r"[^\W\d]\w+")
 
 
@@ -46,6 +47,6 @@ def choose_tags(names: Sequence[str], units: Sequence[Unit]) -> list[str]:
         for number, index in enumerate(indexes, 1):
             others = {word for other in indexes if other != index for word in words[other]}
             own = [word for word in words[index] if word not in others]
-            own.sort(key=str.isupper)  # a keyword of SQL says less than a name
+            own = [word for word in own if word not in _SQL_KEYWORDS]
             tags[index] = own[0] if own else f"#{number}"
     return tags

@@ -96,7 +96,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence[str] = ()) -> Plan:
     """Plan the table. With `only`, keep just the cells and the gaps that match one of those patterns."""
     planner = _Planner(file, baseline, pause_us)
-    all_cells = [*planner.list_request_cells(), *planner.list_restarts()]
+    all_cells = [*_sort_rows(list(planner.list_request_cells())), *planner.list_restarts()]
     cells = all_cells
     gaps = planner.list_gaps()
     if only:
@@ -110,6 +110,13 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
         kind_count=len(planner.kinds),
         omitted_count=len(all_cells) - len(cells),
     )
+
+
+def _sort_rows(cells: list[Cell]) -> list[Cell]:
+    """Keep the rows of each caller together, in the order in which it works through one task."""
+    callers = list(dict.fromkeys(cell.row.caller for cell in cells))
+    requests = {cell.row: cell.request for cell in reversed(cells)}
+    return sorted(cells, key=lambda cell: (callers.index(cell.row.caller), requests[cell.row]))
 
 
 def _rank(cell: Cell) -> tuple[bool, bool, bool]:

@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import Diagnosis
+from cluster.causes.own.diagnosis import Diagnosis, LateResult
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.external.app.runs import Fault, Run
@@ -47,6 +47,9 @@ class RealTimeRunner(msgspec.Struct, frozen=True):
         assert self.spec.user_nodes is not None
         options = replace(self.spec.user_nodes, is_cell=True, opening_fault=fault.command if fault.after else "")
         return _run(replace(self.spec, user_nodes=options), fault.tail_us, fault)
+
+    def continue_run(self, run: Run, check: str) -> LateResult | None:
+        return None  # it could take an hour
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         return ".flt", run.recording

@@ -8,7 +8,7 @@ from typing import Protocol
 
 import msgspec
 
-from cluster.causes.own.diagnosis import Diagnosis
+from cluster.causes.own.diagnosis import Diagnosis, LateResult
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.run.outcome import ProgramOutcome
@@ -39,12 +39,16 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True):
     def command(self) -> str:
         text = f"{self.verb} {','.join(self.targets)}"
         if self.for_us:
-            text += f" for {self.for_us / SECOND:.6f}s"
+            text += f" for {self.for_us / SECOND:.10g}s"
         return f'{text} after "{self.after}"' if self.after else text
 
     @property
     def work_us(self) -> Micros:
         return self.at_us + self.for_us + self.tail_us
+
+
+def format_length(length_us: Micros) -> str:
+    return f"{length_us / SECOND:g} s"
 
 
 class Run(msgspec.Struct, kw_only=True, dict=True):
@@ -102,6 +106,9 @@ class Runner(Protocol):
     def run_baseline(self, work_us: Micros) -> Run: ...
 
     def run_cell(self, fault: Fault) -> Run: ...
+
+    def continue_run(self, run: Run, check: str) -> LateResult | None:
+        """Return whether a check with `within` would have passed later, or None if that cannot be found out."""
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         """Return the suffix and the contents of the file that keeps a failed run."""

@@ -8,13 +8,14 @@ from __future__ import annotations
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import Diagnosis
+from cluster.causes.own.diagnosis import Diagnosis, LateResult
 from cluster.core.types import SECOND, Micros
 from cluster.external.app.runs import Fault, Run
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.external.sim.repros.repro import Program, ProgramRepro
 from cluster.external.sim.run.signature import sign
+from cluster.external.sim.search import lateness
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.server_file.model import ServerFile
@@ -34,7 +35,7 @@ class SimulatedRunner(msgspec.Struct, frozen=True):
     def run_cell(self, fault: Fault) -> Run:
         setup = self._build_setup(fault.work_us)
         armed_s = 0 if fault.after else fault.at_us / SECOND
-        line = f"at {armed_s:.6f} {fault.command}"
+        line = f"at {armed_s:.10g} {fault.command}"
         return self._run(replace(setup, script=(line,), options=replace(setup.options, is_cell=True)))
 
     def _build_plan(self, work_us: Micros | None = None, faults: str | None = None) -> SweepPlan:
@@ -50,6 +51,11 @@ class SimulatedRunner(msgspec.Struct, frozen=True):
         outcome = run_program(self.program.launcher, setup, record_into(items))
         reason = outcome.undecided.evidence if outcome.undecided else outcome.reason
         return Run(items=items, verdict=outcome.verdict, reason=reason, outcome=outcome)
+
+    def continue_run(self, run: Run, check: str) -> LateResult | None:
+        assert run.outcome is not None
+        launcher = self.program.launcher
+        return lateness.continue_run(launcher, run.outcome, check, lateness.QUICK_TURNS_MAX, lambda *_: None)
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         outcome = run.outcome

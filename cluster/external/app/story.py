@@ -11,8 +11,11 @@ Otherwise it compares the next units of the program that was struck, the *victim
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from difflib import SequenceMatcher
+from itertools import takewhile
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -20,14 +23,14 @@ import msgspec
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.causes.own.failure_story.builder import build_failure_story
 from cluster.causes.own.failure_story.model import FailureStory
-from cluster.causes.own.failure_story.request_ids import contains_id, find_trail, list_similar_ids
-from cluster.causes.own.failure_story.request_wording import describe_exchange, describe_fate
+from cluster.causes.own.failure_story.request_ids import contains_id, find_trail, has_id, list_similar_ids
+from cluster.causes.own.failure_story.request_wording import abridge, describe_fate
 from cluster.external.app.plan import Cell
-from cluster.external.app.runs import Run
+from cluster.external.app.runs import Run, format_length
 from cluster.external.app.units import Unit, list_units
 from cluster.server_file.model import ServerFile
 from cluster.telemetry.events import UnexpectedExit
-from cluster.text.durations import format_duration
+from cluster.telemetry.traffic import RequestRecord
 from cluster.text.phrases import format_count
 
 Mark = Literal["same", "fault", "added", "missing"]
@@ -35,6 +38,9 @@ Mark = Literal["same", "fault", "added", "missing"]
 _NEXT_UNITS_MAX: Final = 6  # enough for a retry of the victim's whole task, and too few for the task after it
 _ADDED_MAX: Final = 3
 _EARLIER_MAX: Final = 2
+# With the programs' names, most lines then fit in 80 columns, and the others in twice that.
+_TEXT_CHARS_MAX: Final = 64
+_RESULT_CHARS_MAX: Final = 26
 
 
 class Line(msgspec.Struct, frozen=True):
@@ -43,9 +49,18 @@ class Line(msgspec.Struct, frozen=True):
 
 
 class CellStory(msgspec.Struct, frozen=True):
+    """The lines of a failure.
+
+    Attributes:
+        is_draining: Whether the check's output was still shrinking when its time ran out.
+        clarity: How many of the struck request and the differences are about the check's ID, from 0 to 2.
+    """
+
     headline: str
     lines: tuple[Line, ...]
     advice: tuple[str, ...] = ()
+    is_draining: bool = False
+    clarity: int = 0
 
 
 class _Difference(NamedTuple):
@@ -61,7 +76,12 @@ def tell_story(file: ServerFile, baseline: Run, cell: Cell, run: Run, diagnosis:
     story = build_failure_story(run.records, diagnosis)
     assert story is not None, "the cell has violated this check"
     teller = _Teller(file, baseline, cell, run, story)
-    return CellStory(story.headline, tuple(teller.list_lines()), story.advice)
+    output = run.records.violations[diagnosis.check].output
+    is_draining = output is not None and output.decline is not None
+    lines = tuple(teller.list_lines())
+    has_named_difference = any(has_id(line.text, story.followed_id) for line in lines if line.mark != "same")
+    clarity = sum((teller.has_struck_trail, has_named_difference))
+    return CellStory(story.headline, lines, story.advice, is_draining, clarity)
 
 
 class _Teller:
@@ -73,16 +93,40 @@ class _Teller:
         self._run = run
         self._strike = run.strike
         self._id = story.followed_id
+        self._usual_id = self._choose_usual_id()
         self._is_own_check = any(check.name == story.check for check in file.checks)
         self._units = list_units(run.requests)
         self._usual_units = list_units(baseline.requests)
+        self._trail: set[RequestRecord] = set()  # the requests about the ID, in both runs
+        if self._id:
+            self._trail.update(find_trail(self._id, run.requests).related)
+            self._trail.update(find_trail(self._usual_id, baseline.requests).related)
         struck_ids = [crash.request for crash in run.records.crashes if crash.request]
         self._struck = next((unit for unit in self._units if any(map(unit.contains, struck_ids))), None)
+        self._repeated_texts = self._find_repeated_texts() if self._id else set()
+        self._trail.update(each for each in (*run.requests, *baseline.requests) if each.text in self._repeated_texts)
+
+    def _find_repeated_texts(self) -> set[str]:
+        """Return the victim's last writes that it later sent again. They may name the work only by a row's number."""
+        if self._struck is None:
+            return set()
+        past = self._units[: self._units.index(self._struck) + 1]
+        writes = [unit for unit in _select_writes(past) if unit.source == self._struck.source]
+        counts = Counter(unit.main.text for unit in self._units)
+        usual_counts = Counter(unit.main.text for unit in self._usual_units)
+        texts = {unit.main.text for unit in writes[-_EARLIER_MAX:]}
+        return {text for text in texts if counts[text] > 1 and usual_counts[text] == 1}
+
+    @property
+    def has_struck_trail(self) -> bool:
+        return self._struck is not None and self._struck.main in self._trail
 
     def list_lines(self) -> Iterator[Line]:
         difference = self._compare()
-        added = self._choose_added(difference.added)
-        for unit in self._choose_earlier(difference, added):
+        missing = self._choose_missing(difference.missing)
+        # Lost work needs only the retry that has failed to make up for it.
+        added = self._choose_added(difference.added)[:1] if missing else self._choose_added(difference.added)
+        for unit in self._choose_earlier(difference.earlier, [] if missing else added):
             yield Line("same", self._describe(unit))
         if self._struck:
             yield Line("same", self._describe(self._struck))
@@ -91,8 +135,9 @@ class _Teller:
         yield from self._list_rival_writes(difference)
         for unit in added:
             yield Line("added", self._describe(unit))
-        yield from self._list_missing(difference.missing)
-        if not difference.missing:  # it shows what the victim went on to do, perhaps with stale data
+        if missing:
+            yield Line("missing", self._describe_missing(missing, len(difference.missing) - 1))
+        elif not (added and self._id):  # show what the victim went on to write, perhaps from stale data
             for unit in _select_writes(difference.shared)[:1]:
                 yield Line("same", self._describe(unit))
 
@@ -104,19 +149,19 @@ class _Teller:
         return self._compare_trails() if self._id else self._compare_next_units()
 
     def _compare_trails(self) -> _Difference:
-        units = _select_trail(self._units, self._run, self._id)
-        usual = _select_trail(self._usual_units, self._baseline, self._choose_usual_id())
+        units = [unit for unit in self._units if not self._trail.isdisjoint(unit.requests)]
+        usual = [unit for unit in self._usual_units if not self._trail.isdisjoint(unit.requests)]
         difference = self._diff(usual, units)
-        if not (units and usual):
-            return difference
-        # The baseline lasts longer, so its drivers may have done more with this ID, such as return an order.
-        span_us = self._run.ended_us - units[0].sent_us
-        missing = [unit for unit in difference.missing if unit.sent_us - usual[0].sent_us <= span_us]
-        return difference._replace(missing=missing)
+        return difference._replace(missing=list(takewhile(self._is_consequence, difference.missing)))
+
+    def _is_consequence(self, missing: Unit) -> bool:
+        """The baseline lasts longer, so a driver may have begun more work with the ID, such as returning an order."""
+        server = self._servers.get(missing.source)
+        return server is not None and (not server.is_driver or server.group == self._cell.row.caller)
 
     def _choose_usual_id(self) -> str:
         """Return the same ID if the baseline has it, and else one of the same form."""
-        if any(contains_id(request, self._id) for request in self._baseline.requests):
+        if not self._id or any(contains_id(request, self._id) for request in self._baseline.requests):
             return self._id
         named = [request for request in self._run.requests if contains_id(request, self._id)]
         return next(iter(list_similar_ids(self._id, named, self._baseline.requests)), "")
@@ -169,33 +214,48 @@ class _Teller:
     # ---- the lines --------------------------------------------------------------------------------------------------
 
     def _has_id(self, unit: Unit) -> bool:
-        return bool(self._id) and any(contains_id(request, self._id) for request in unit.requests)
+        word = self._usual_id if unit in self._usual_units else self._id
+        return bool(word) and any(contains_id(request, word) for request in unit.requests)
 
     def _choose_added(self, added: list[Unit]) -> list[Unit]:
-        """Prefer a repetition of the struck unit, and then the writes with the ID to a queue's bookkeeping."""
+        """Prefer a repetition of the struck unit, and the writes with the ID, to a queue's bookkeeping."""
         writes = _select_writes(added)
-        struck = self._struck and self._identify(self._struck)
-        ranked = sorted(writes, key=lambda unit: (self._identify(unit) != struck, not self._has_id(unit)))
-        return sorted(ranked[:_ADDED_MAX], key=writes.index)
+        if not self._id:
+            return writes[:_ADDED_MAX]
+        repetitions = [unit for unit in writes if self._repeats_struck(unit) or unit.main.text in self._repeated_texts]
+        named = [unit for unit in writes if self._has_id(unit) and unit not in repetitions]
+        chosen = [*repetitions[:_EARLIER_MAX], *named][:_ADDED_MAX]
+        return sorted(chosen, key=writes.index)
 
-    def _choose_earlier(self, difference: _Difference, added: list[Unit]) -> list[Unit]:
-        """Return the writes that were done again or, without any, the victim's previous unit."""
+    def _repeats_struck(self, unit: Unit) -> bool:
+        return self._struck is not None and self._identify(unit) == self._identify(self._struck)
+
+    def _choose_earlier(self, earlier: list[Unit], added: list[Unit]) -> list[Unit]:
+        """Return the writes that were done again or, if the struck unit has no effect of its own, the one before."""
+        struck = self._struck
         repeated = set(map(self._identify, added))
-        originals = [unit for unit in difference.earlier if self._identify(unit) in repeated]
-        if originals:
+        victims = [unit for unit in earlier if struck is None or unit.source == struck.source]
+        if originals := [unit for unit in victims if self._identify(unit) in repeated]:
             return originals[-_EARLIER_MAX:]
-        victims = [unit for unit in difference.earlier if self._struck is None or unit.source == self._struck.source]
-        is_struck_repeated = self._struck and self._identify(self._struck) in repeated
-        return [] if is_struck_repeated else _select_writes(victims)[-1:]
+        if any(map(self._repeats_struck, added)):
+            return []
+        if struck and struck.may_write and struck.last.loss != "request" and self.has_struck_trail:
+            return []
+        return _select_writes(victims)[-1:]
 
-    def _list_missing(self, missing: list[Unit]) -> Iterator[Line]:
+    def _choose_missing(self, missing: list[Unit]) -> Unit | None:
+        """Return the write that says most: one with the ID, and of the victim's own table if possible."""
+        caller = self._cell.row.caller
         writes = _select_writes(missing)
-        if not writes:
-            return
-        text = self._describe(writes[0], shows_result=False)
-        if others := len(missing) - 1:
-            text += f", and {format_count(others, 'more request')}"
-        yield Line("missing", text)
+        writes.sort(key=lambda unit: (not self._has_id(unit), self._identify(unit)[0] != caller))
+        return next(iter(writes), None)
+
+    def _describe_missing(self, unit: Unit, other_count: int) -> str:
+        request = self._choose_statement(unit)
+        # The values of another ID's request would look like a part of this story.
+        shown = request.text if self._id and self._usual_id == self._id else request.shape
+        text = f"{self._name_route(unit)}: {self._shorten(shown, request)}"
+        return f"{text}, and {format_count(other_count, 'more request')}" if other_count else text
 
     def _list_exits(self) -> Iterator[Line]:
         exits = (event for event in self._run.records.context if isinstance(event, UnexpectedExit))
@@ -228,21 +288,37 @@ class _Teller:
         if self._cell.column == "crash":
             return f"{victim} is killed before it reads the response"
         moment = "after the first statement" if self._cell.is_inside else "before it reads the response"
-        return f"{victim} is paused for {format_duration(self._cell.fault.for_us)} {moment}"
+        return f"{victim} is paused for {format_length(self._cell.fault.for_us)} {moment}"
 
-    def _describe(self, unit: Unit, *, shows_result: bool = True) -> str:
-        named = [each for each in unit.statements if self._id and contains_id(each, self._id)]
-        request = unit.main
-        if named and request not in named:
-            request = ([each for each in named if each.may_write] or named)[-1]
-        if not shows_result:
-            request = msgspec.structs.replace(request, result="", loss="")
-        text = describe_exchange(request, self._id, shows_duration=False)
-        if request.fate != "committed" and request.loss != "request" and (fate := describe_fate(request)):
-            text += f", {fate}"
-        elif unit.ending:
+    def _choose_statement(self, unit: Unit) -> RequestRecord:
+        """Return the main statement, unless only another one is about the check's ID."""
+        related = [each for each in unit.statements if each in self._trail]
+        if not related or unit.main in related:
+            return unit.main
+        return ([each for each in related if each.may_write] or related)[-1]
+
+    def _describe(self, unit: Unit) -> str:
+        request = self._choose_statement(unit)
+        text = f"{self._name_route(unit)}: {self._shorten(request.text, request)}"
+        if unit.ending:
             text += f"; {unit.ending}"
-        return f"{self._name(unit.source)} to {self._name(unit.target)}: {text}"
+        if unit.last.loss == "request":  # the fault's line says so
+            return text
+        if request.fate != "committed" and (fate := describe_fate(request)):
+            return f"{text}, {fate}"
+        if (unit.ending or len(unit.statements) > 1) and not (request.is_error or unit.last.is_error):
+            return text  # one statement's result would look like that of the whole unit
+        # Inside `MULTI`, only `EXEC` has the results.
+        result = unit.last.result if request.result == "QUEUED" or unit.last.is_error else request.result
+        return f"{text} → {abridge(result, _RESULT_CHARS_MAX, self._id) or 'no response'}"
+
+    def _shorten(self, text: str, request: RequestRecord) -> str:
+        if request.subject:  # an ORM repeats the table's name before each column
+            text = re.sub(rf"(?<=[ (]){re.escape(request.subject)}\.(?=\w)", "", text)
+        return abridge(text, _TEXT_CHARS_MAX, self._id)
+
+    def _name_route(self, unit: Unit) -> str:
+        return f"{self._name(unit.source)} to {self._name(unit.target)}"
 
     def _name(self, node: str) -> str:
         return self._servers[node].name if node in self._servers else node
@@ -250,11 +326,6 @@ class _Teller:
 
 def _select_writes(units: Sequence[Unit]) -> list[Unit]:
     return [unit for unit in units if unit.may_write]
-
-
-def _select_trail(units: list[Unit], run: Run, word: str) -> list[Unit]:
-    related = {request.id for request in find_trail(word, run.requests).related}
-    return [unit for unit in units if any(request.id in related for request in unit.requests)]
 
 
 def _list_next(units: list[Unit], struck: Unit) -> list[Unit]:

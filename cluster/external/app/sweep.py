@@ -8,6 +8,8 @@ from collections.abc import Callable, Generator, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.causes.own.diagnosis import Cause, Diagnosis
 from cluster.causes.own.failure_story.builder import build_failure_story
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -71,6 +73,7 @@ class TableSweep:
         self._engine = engine
         self._save = save
         self._on_change = on_change
+        self._examples: dict[Failure, Run] = {}
         self._baseline_s = 0.0
         self._cells_began_s = 0.0
         self._last_result_s = 0.0
@@ -81,6 +84,7 @@ class TableSweep:
         try:
             if baseline := self._run_baseline():
                 self._fill(baseline)
+                self._test_lateness(baseline)
         except KeyboardInterrupt:
             self.table.interrupt()
             gc.collect()  # the caller can still hide the complaints of the abandoned tasks
@@ -182,6 +186,21 @@ class TableSweep:
         failures = [self.table.add_failure(cell, *pair) for pair in zip(trial.result.checks, stories, strict=True)]
         for failure, diagnosis in zip(failures, diagnoses, strict=True):
             if failure.example is cell:
+                self._examples[failure] = run
+                self._save(failure, run, diagnosis)
+
+    def _test_lateness(self, baseline: Run) -> None:
+        """Add to each example's story whether its work is lost, or only late."""
+        for failure, run in self._examples.items():
+            output = run.records.violations[failure.check].output
+            if output is None or not output.within_us:
+                continue
+            self.activity = f"testing whether {failure.check} would pass later"
+            self._on_change(self)
+            if late := self._runner.continue_run(run, failure.check):
+                diagnosis = replace(_diagnose(run, failure.check), late=late)
+                cell = failure.example
+                failure.stories[cell] = tell_story(self.table.file, baseline, cell, run, diagnosis)
                 self._save(failure, run, diagnosis)
 
     def estimate_remaining_s(self, workers: int) -> float:

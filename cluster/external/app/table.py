@@ -62,19 +62,23 @@ class Table:
         return [cell for cell, result in self.results.items() if result.state == state]
 
     def add_failure(self, cell: Cell, check: str, story: CellStory) -> Failure:
-        """Add a cell to its group. It becomes the example if it fails fewer checks, because its story is clearer."""
-        failure = self._find_group(cell, check)
+        """Add a cell to its group. It becomes the example if its story is the clearest."""
+        failure = self._find_group(cell, check, story)
         if failure is None:
             failure = Failure(_name_letter(len(self.failures)), check, cell)
             self.failures.append(failure)
-        elif len(self.results[cell].checks) < len(self.results[failure.example].checks):
+        elif self._rank_example(cell, story) < self._rank_example(failure.example, failure.story):
             failure.example = cell
         failure.stories[cell] = story
         return failure
 
-    def _find_group(self, cell: Cell, check: str) -> Failure | None:
+    def _rank_example(self, cell: Cell, story: CellStory) -> tuple[int, int, Micros]:
+        """A fault that fails only this check shows one bug alone, and an early one shows where that bug begins."""
+        return len(self.results[cell].checks), -story.clarity, cell.fault.at_us + cell.fault.for_us
+
+    def _find_group(self, cell: Cell, check: str, story: CellStory) -> Failure | None:
         for failure in self.failures:
-            if failure.check == check and _name_victim(failure.example) == _name_victim(cell):
+            if failure.check == check and _name_cause(failure.example, failure.story) == _name_cause(cell, story):
                 return failure
         return None
 
@@ -114,20 +118,24 @@ class Table:
             return f"no request can be struck: from {plan.gaps[0].route}, {plan.gaps[0].reason}"
         if any(server.is_suite for server in self.file.servers):
             return (
-                "only the suite sent requests, and its own are never struck. If it runs the application in its own "
-                "process, start the application as a server instead. If the application calls no other server, "
-                "replace suite = true by a driver"
+                "only the suite sent requests, and those are never struck; if it runs the application in its own "
+                "process, start the application as a server, and if the application calls no other server, "
+                "use a driver instead of the suite"
             )
         return "the programs sent only routine requests, such as logins and health checks, which are never struck"
 
     def interrupt(self, error: str = "") -> None:
         """Record that Ctrl-C, or else `error`, has ended the table."""
+        if self.plan and len(self.results) == len(self.cells) and self.failures:
+            return  # only a detail of the stories is missing
         rest = f"{len(self.cells) - len(self.results):,} of {format_count(len(self.cells), 'fault')} did not run"
         reason = f"{error or 'interrupted'}, so {rest if self.plan else 'no fault was tried'}"
         self.stop = RunVerdict(Verdict.UNKNOWN, reason, ExitCode.ENVIRONMENT if error else ExitCode.INTERRUPTED)
 
 
-def _name_victim(cell: Cell) -> str:
+def _name_cause(cell: Cell, story: CellStory) -> str:
+    if story.is_draining:  # every long pause leaves the same backlog, and it must not be taken for lost work
+        return "a backlog"
     return cell.row.caller or f"restart of {cell.row.target}"
 
 

@@ -10,8 +10,8 @@ from typing import Final, NamedTuple
 from rich.cells import cell_len, set_cell_size
 
 from cluster.external.app.plan import COLUMNS, Cell, Column, Row
+from cluster.external.app.runs import format_length
 from cluster.external.app.table import Table
-from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
@@ -67,7 +67,7 @@ def choose_mark(table: Table, cells: Sequence[Cell]) -> str:
 
 
 def list_headings(table: Table) -> list[tuple[str, str]]:
-    return [("request", "lost"), ("response", "lost"), ("crash", "after"), ("pause", format_duration(table.pause_us))]
+    return [("request", "lost"), ("response", "lost"), ("crash", "after"), ("pause", format_length(table.pause_us))]
 
 
 def format_grid(table: Table, width: int, rows_max: int | None, paint: Paint) -> list[str]:

@@ -37,7 +37,9 @@ class TableProgress:
         table = sweep.table
         remaining = _format_estimate(sweep.estimate_remaining_s(self._workers))
         counts = f"{len(table.results)}/{len(table.cells)} faults, {len(table.list_cells('fail'))} failing"
-        self._line = f"{sweep.activity or counts}, about {remaining} left"
+        self._line = sweep.activity or counts
+        if len(table.results) < len(table.cells):
+            self._line += f", about {remaining} left"
         if height := _measure_terminal_height():
             self.display.preview(format_live_table(table, ReportStyle(sys.stderr), height - _RESERVED_ROWS))
             return

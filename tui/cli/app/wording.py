@@ -34,7 +34,10 @@ def describe_baseline(table: Table) -> str:
 
 
 def describe_failure(failure: Failure) -> str:
-    return f"{failure.story.headline} ({display_check(failure.check)}, {format_count(len(failure.stories), 'fault')})"
+    headline = failure.story.headline
+    check = display_check(failure.check)
+    faults = format_count(len(failure.stories), "fault")
+    return f"{headline} ({faults})" if headline.startswith(check) else f"{headline} ({check}, {faults})"
 
 
 def group_unknown(table: Table) -> dict[str, list[Cell]]:
