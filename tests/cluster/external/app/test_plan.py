@@ -1,0 +1,112 @@
+"""Which cells a baseline gets, and that each strikes exactly its own request."""
+
+# ruff: noqa: S608 - no statement here is ever run
+
+import pytest
+
+from tests.cluster.external.app.traffic import USER, Traffic, find_cell
+from tests.cluster.net.decoding.conversations import resp
+
+DEBIT = "UPDATE accounts SET balance = balance - 1 WHERE id = 7"
+
+
+def trade(traffic):
+    for number in range(5):
+        traffic.transact(DEBIT, f"INSERT INTO orders VALUES ({number})")
+        traffic.transact(DEBIT, f"DELETE FROM carts WHERE id = {number}")
+    return traffic
+
+
+def test_transaction_is_one_row_and_pauses_run_last():
+    plan = trade(Traffic()).plan()
+    assert [row.name for row in plan.rows] == [
+        "INSERT INTO orders VALUES (?) +1; COMMIT",
+        "DELETE FROM carts WHERE id = ? +1; COMMIT",
+        "restart",
+    ]
+    columns = [cell.column for cell in plan.cells]
+    assert columns == [*["request lost", "response lost", "crash"] * 2, "crash", *["pause"] * 4]
+    assert (plan.request_count, plan.kind_count, plan.gaps) == (10, 2, ())
+
+
+def test_lost_commit_strikes_only_its_own_transaction_and_leaves_its_writes_uncommitted():
+    [cell] = trade(Traffic()).plan("carts … request lost").cells
+    run = trade(Traffic(cell.fault)).finish()
+    lost = [each for each in run.requests if each.loss]
+    assert [(each.text, each.loss) for each in lost] == [("COMMIT", "request")]
+    abandoned = [each.text for each in run.requests if each.fate == "abandoned"]
+    assert abandoned == [DEBIT, "DELETE FROM carts WHERE id = 2"]
+
+
+def test_second_pause_of_a_transaction_strikes_after_its_first_statement():
+    [cell] = trade(Traffic()).plan("carts … first statement").cells
+    assert [text for _, text in trade(Traffic(cell.fault)).struck] == [DEBIT]
+
+
+def test_reads_lose_no_request_and_drivers_are_never_stopped():
+    traffic = Traffic()
+    traffic.call("GET", "price", reply=b"$1\r\n7\r\n")
+    traffic.call("SET", "price", "8", source=USER)
+    assert {cell.describe() for cell in traffic.plan().cells} == {
+        "user to db: SET price: request lost",
+        "user to db: SET price: response lost",
+        "worker to db: GET price: response lost",
+        "worker to db: GET price: crash",
+        "worker to db: GET price: pause",
+        "restart of db",
+    }
+
+
+@pytest.mark.parametrize("nothing", [b"$-1\r\n", b":0\r\n"], ids=["nil", "a reply that does not look empty"])
+@pytest.mark.parametrize("column", ["response lost", "crash", "pause"])
+def test_poll_is_struck_when_it_finds_work_even_if_that_comes_later_than_in_the_baseline(nothing, column):
+    def poll(traffic, empty_count):
+        for _ in range(empty_count):
+            traffic.call("FCALL", "take", "0", reply=nothing)
+        traffic.call("RPUSH", "jobs", "J7", source=USER)
+        found_us = traffic.call("FCALL", "take", "0", reply=b"$2\r\nJ7\r\n")
+        traffic.stop_driver()
+        for _ in range(2):
+            traffic.call("FCALL", "take", "0", reply=nothing)
+        return found_us
+
+    baseline = Traffic()
+    poll(baseline, 5)
+    [cell] = baseline.plan(f"FCALL … {column}").cells
+    slower = Traffic(cell.fault)
+    found_us = poll(slower, 9)
+    assert [at_us for at_us, _ in slower.struck] == [found_us]
+
+
+def test_request_that_is_never_answered_has_no_cell_that_needs_a_response():
+    traffic = Traffic()
+    traffic.talk(resp("BLPOP", "jobs", "0"))
+    assert [cell.column for cell in traffic.plan("BLPOP").cells] == ["request lost", "pause"]
+
+
+def test_updates_of_one_table_are_told_apart_by_a_column():
+    traffic = Traffic()
+    for column in ("attempts", "status"):
+        traffic.transact(f"UPDATE orders SET {column} = 1 WHERE reference = 'R7' AND shop = 2")
+    plan = traffic.plan("UPDATE")
+    assert [row.name for row in plan.rows] == ["UPDATE orders; COMMIT (attempts)", "UPDATE orders; COMMIT (status)"]
+    assert find_cell(plan, "worker to db: UPDATE orders; COMMIT (status): crash")
+
+
+def test_undecoded_traffic_is_a_gap_unless_only_leaves_it_out():
+    def run():
+        traffic = trade(Traffic())
+        traffic.talk(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc", b"\x16\x03\x03", source=USER)
+        return traffic
+
+    assert [gap.route for gap in run().plan().gaps] == ["user to db"]
+    assert run().plan("worker to db").gaps == ()
+
+
+@pytest.mark.parametrize(
+    "pattern", ["WORKER TO DB ... carts … Crash", "worker  to db: delete from carts … commit: crash"]
+)
+def test_only_ignores_case_and_spacing(pattern):
+    plan = trade(Traffic()).plan(pattern)
+    assert [(cell.row.shapes[-1], cell.column) for cell in plan.cells] == [("DELETE FROM carts WHERE id = ?", "crash")]
+    assert plan.omitted_count == 10

@@ -1,0 +1,237 @@
+"""`faultline app`, with real programs."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import psutil
+import pytest
+
+from tests.cluster.sweep.test_dask_engine import farm
+from tests.e2e.cli_process import ROOT, environment, faultline
+from tests.programs import needs
+from tui.cli import run as run_in_process
+from tui.cli.app import app as app_module
+
+SHOP = ROOT / "cluster" / "examples" / "shop.toml"
+LOST_RESPONSE = "checkout to payments: POST /charges: response lost"
+COURIER = f'"{{python}}", "-S", "{Path(__file__).with_name("courier.py")}"'
+DEPOT = f"""
+[server.depot]
+command = [{COURIER}, "depot", "{{http}}", "{{data}}"]
+ports = ["http"]
+proxied = ["http"]
+"""
+SUITE = f"""{DEPOT}
+[server.desk]
+command = [{COURIER}, "desk", "{{http}}", "{{depot.http.proxy}}"]
+ports = ["http"]
+proxied = ["http"]
+[server.tests]
+suite = true
+command = [{COURIER}, "suite", "{{desk.http.proxy}}"]
+"""
+NO_FINDING = '[check.nothing]\ncommand = ["true"]\n'
+BOTH_WAYS = pytest.mark.parametrize(
+    "way",
+    [
+        pytest.param([], marks=needs("native"), id="simulated"),
+        pytest.param(["--real-time"], marks=pytest.mark.processes, id="real"),
+    ],
+)
+
+
+def describe_customer(manner):
+    command = f'[{COURIER}, "customer", "{{depot.http.proxy}}", "{manner}"]'
+    return f"{DEPOT}[server.customer]\ndriver = true\ncommand = {command}\n"
+
+
+def describe_audit(name):
+    return f'[check.{name}]\ncommand = [{COURIER}, "audit", "{{depot.data}}", "{name}"]\n'
+
+
+@pytest.fixture
+def app(runtime, tmp_path, monkeypatch):
+    """Run the command on a file or its text, and return the JSON report."""
+    monkeypatch.chdir(tmp_path)
+
+    def run(file, *words):
+        if isinstance(file, str):
+            Path("courier.toml").write_text(file)
+            file = "courier.toml"
+        done = faultline(runtime, "app", str(file), "--json", "--for", "1s", "--jobs", "1", *words)
+        assert done.stdout, done.stderr
+        report = json.loads(done.stdout)
+        assert done.returncode == report["exit_code"]
+        return report
+
+    return run
+
+
+def list_results(report):
+    return {cell["name"]: cell["result"] for cell in report.get("cells", ())}
+
+
+@BOTH_WAYS
+def test_shop_charges_twice_only_if_a_response_is_lost(app, runtime, way):
+    report = app(SHOP, "--only", "POST /charges", *way)
+    assert report["exit_code"] == 1
+    assert list_results(report) == {"checkout to payments: POST /charges: request lost": "pass", LOST_RESPONSE: "fail"}
+    failure = report["failures"][0]
+    first, fault, retry = failure["story"]["lines"]
+    assert [first["mark"], fault["mark"], retry["mark"]] == ["same", "fault", "added"]
+    order = failure["story"]["headline"].split()[1]
+    assert f'"{order}"' in first["text"] == retry["text"]
+    assert Path(failure["page"]).name in Path(report["page"]).read_text()
+    if way:
+        assert "lose-response" in faultline(runtime, "export", failure["repro"]).stdout
+    else:
+        replay = json.loads(faultline(runtime, "sim", "--json", "--repro", failure["repro"], str(SHOP)).stdout)
+        assert replay["trace_hash"] == json.loads(Path(failure["repro"]).read_text())["trace_hash"]
+        assert replay["exit_code"] == 1
+
+
+@pytest.mark.processes
+def test_server_is_restarted_in_real_time(app):
+    report = app(describe_customer("fragile") + NO_FINDING, "--real-time", "--only", "restart")
+    assert list_results(report) == {"restart of depot": "pass"}
+
+
+@needs("native")
+def test_workers_give_the_same_table(app, tmp_path):
+    with farm(tmp_path, "worker") as dask:
+        reports = [app(SHOP, *engine) for engine in (("--jobs", "2"), ("--engine", dask.address))]
+    assert reports[0] == reports[1]
+    assert list_results(reports[0])[LOST_RESPONSE] == "fail"
+
+
+@BOTH_WAYS
+def test_suite_is_stopped_before_it_deletes_the_evidence(app, way):
+    report = app(SUITE + describe_audit("labels"), "--only", "/add/ … request lost", *way)
+    assert list_results(report) == {
+        "desk to depot: POST /add/parcels/?: request lost": "pass",
+        "desk to depot: POST /add/labels/?: request lost": "fail",
+    }
+    assert report["failures"][0]["story"]["headline"] == "parcel P102 is not among the labels"
+
+
+@needs("native")
+def test_check_that_fails_whenever_the_suite_stops_halfway_blames_no_cell(app):
+    report = app(SUITE + describe_audit("deliveries"), "--only", "/add/labels … response lost")
+    [cell] = report["cells"]
+    assert (report["verdict"], cell["result"]) == ("unknown", "unknown")
+    assert cell["reason"].startswith("deliveries also fails if the suite is stopped")
+
+
+@needs("native")
+@pytest.mark.parametrize(
+    ("manner", "check", "result", "exited"),
+    [
+        ("fragile", NO_FINDING, "pass", ["customer"]),
+        ("fragile", "", "unknown", ["customer"]),
+        ("quitting", NO_FINDING, "unknown", []),
+    ],
+    ids=["restarted", "restarted without a check", "idle afterwards"],
+)
+def test_driver_that_exits_because_of_the_fault_is_no_failure(app, manner, check, result, exited):
+    [cell] = app(describe_customer(manner) + check, "--only", "response lost")["cells"]
+    assert (cell["result"], cell["exited_drivers"]) == (result, exited)
+
+
+@needs("native")
+def test_undecoded_traffic_is_not_a_pass(app):
+    report = app(describe_customer("patient") + NO_FINDING)
+    assert set(list_results(report).values()) == {"pass"}
+    assert (report["verdict"], report["not_tried"][0].partition(":")[0]) == ("unknown", "customer to depot")
+
+
+@needs("native")
+@pytest.mark.parametrize(
+    ("script", "verdict", "reason"),
+    [
+        ("echo wrong", "violation", "books fails without any fault"),
+        ("test ! -e {dir}/left && touch {dir}/left", "unknown", "state may lie outside {data}"),
+    ],
+)
+def test_no_cell_runs_unless_the_baseline_passes_twice(app, script, verdict, reason):
+    check = f'[check.books]\nprecheck = false\ncommand = ["sh", "-c", "{script}"]\n'
+    report = app(describe_customer("fragile") + check)
+    assert (report["verdict"], set(list_results(report).values()) - {"not run"}) == (verdict, set())
+    assert reason in report["reason"]
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ('[server.db]\naddress = "127.0.0.1:1"\n' + NO_FINDING, "every cell would run against that live server"),
+        (DEPOT, "is not an application"),
+        (SUITE, "add a [check.NAME]"),
+    ],
+    ids=["address", "no application", "suite without a check"],
+)
+def test_unsuitable_file_is_refused_in_one_line(tmp_path, capsys, text, error):
+    (tmp_path / "app.toml").write_text(text)
+    assert run_in_process(["app", str(tmp_path / "app.toml")]) == 2
+    [line] = capsys.readouterr().err.splitlines()
+    assert error in line
+
+
+@pytest.mark.processes
+def test_real_time_is_the_default_without_the_simulator(runtime, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(app_module, "explain_unavailable", lambda: "it needs x86-64 Linux")
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    words = ["app", str(SHOP), "--for", "1s", "--only", "response lost", "--json", "--out", str(tmp_path)]
+    assert run_in_process(words) == 1
+    captured = capsys.readouterr()
+    assert json.loads(captured.out)["real_time"]
+    assert "running in real time, because the simulator cannot run here" in captured.err
+
+
+def start_until_failure(runtime, folder, *words):
+    """Start a table whose pauses would take very long, and return once it has reported its first failure."""
+    (folder / "app.toml").write_text(SUITE + describe_audit("labels"))
+    (runtime / "tmp").mkdir()
+    command = [sys.executable, "-P", "-m", "tui", "app", "app.toml", "--json", "--for=1s", "--pause=20min", *words]
+    variables = environment(runtime, TMPDIR=str(runtime / "tmp"))
+    pipe = subprocess.PIPE
+    table = subprocess.Popen(
+        command, cwd=folder, env=variables, stdout=pipe, stderr=pipe, text=True, start_new_session=True
+    )
+    assert any("is not among the labels" in line for line in table.stderr)
+    return table
+
+
+@needs("native")
+@pytest.mark.processes
+def test_interrupt_keeps_the_finished_cells(runtime, tmp_path):
+    with start_until_failure(runtime, tmp_path, "--jobs=1") as table:
+        os.killpg(table.pid, signal.SIGINT)
+        report = json.loads(table.communicate()[0])
+    assert (table.returncode, report["verdict"]) == (130, "violation")
+    assert set(list_results(report).values()) == {"pass", "fail", "not run"}
+    assert (tmp_path / report["failures"][0]["repro"]).is_file()
+
+
+@BOTH_WAYS
+@pytest.mark.processes
+def test_kill_leaves_no_process_or_file(runtime, tmp_path, way):
+    with start_until_failure(runtime, tmp_path, "--jobs=2", "--only=/add/parcels", *way) as table:
+        family = []
+        while not any("courier.py" in word for each in family for word in read_command(each)):
+            assert table.poll() is None
+            family = psutil.Process(table.pid).children(recursive=True)
+        table.kill()
+    _, alive = psutil.wait_procs(family, timeout=60)
+    assert [each for each in alive if each.status() != psutil.STATUS_ZOMBIE] == []
+    assert list((runtime / "tmp").iterdir()) == []
+    assert list(runtime.glob("faultline/*")) == []
+
+
+def read_command(process):
+    try:
+        return process.cmdline()
+    except psutil.Error:
+        return []

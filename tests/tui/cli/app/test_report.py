@@ -1,0 +1,101 @@
+"""The verdict of a table, and how the terminal and the page show it."""
+
+import io
+from pathlib import Path
+
+import pytest
+from rich.cells import cell_len
+
+from cluster.core.types import SECOND
+from cluster.external.app.results import CellResult
+from cluster.external.app.story import CellStory, Line
+from cluster.external.app.table import Table
+from tests.cluster.external.app.traffic import FILE, USER, Traffic
+from tui.cli.app.commands import Commands
+from tui.cli.app.page import render_table_page
+from tui.cli.app.report import format_live_table, format_report
+from tui.cli.report_style import ReportStyle
+
+COMMANDS = Commands(["shop.toml"], "shop.toml", [], [])
+PASSED = CellResult(state="pass")
+STORY = CellStory("order <b>7</b> was lost\x1b[2J", (Line("fault", "<i>worker</i> is killed"),))
+
+
+def build_table(key_count=1, has_gap=False):
+    traffic = Traffic()
+    for letter in "abcdefghijklmnopqrstuvwxyz"[:key_count]:
+        traffic.call("SET", f"a:very:long:prefix:that:all:the:keys:of:this:shop:share:{letter * 2}x", "1")
+    if has_gap:
+        traffic.talk(b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc", b"\x16\x03\x03", source=USER)
+    table = Table(FILE, 35 * SECOND, traffic.plan())
+    table.results = dict.fromkeys(table.cells, PASSED)
+    return table
+
+
+def fail(table, cell, story=STORY):
+    table.results[cell] = CellResult(state="fail", checks=("paid",))
+    return table.add_failure(cell, "paid", story)
+
+
+def build_style():
+    style = ReportStyle(io.StringIO())
+    style.width = 80
+    return style
+
+
+def show(table, has_details=False):
+    return format_report(table, build_style(), COMMANDS, "", has_details=has_details).splitlines()
+
+
+def test_table_passes_only_if_every_cell_has_and_all_traffic_was_decoded():
+    table = build_table()
+    assert table.derive_verdict().code == 0
+    assert build_table(has_gap=True).derive_verdict().code == 3
+    table.results[table.cells[0]] = CellResult(state="unknown", reason="the fault never struck")
+    assert table.derive_verdict().code == 3
+    del table.results[table.cells[0]]
+    table.interrupt()
+    assert (table.derive_verdict().kind, table.derive_verdict().code) == ("unknown", 130)
+
+
+def test_backlog_is_not_grouped_with_lost_work():
+    table = build_table()
+    first, second, third, *_ = table.cells
+    letters = [fail(table, first).letter, fail(table, second).letter]
+    letters.append(fail(table, third, CellStory("order 9 is waiting", (), is_draining=True)).letter)
+    assert letters == ["a", "a", "b"]
+
+
+def test_long_table_shows_its_failures_and_counts_its_passes():
+    table = build_table(20)
+    fail(table, table.cells[9])
+    lines = show(table)
+    assert lines[0] == "VIOLATION  1 of 81 faults breaks a check"
+    assert sum(line.startswith("worker to db") for line in lines) == 1
+    assert "19 other requests, and a restart of db: all ✓" in lines
+
+
+def test_no_two_rows_look_the_same_at_80_columns():
+    rows = [line for line in show(build_table(20), has_details=True) if line.startswith("worker to db")]
+    assert len(set(rows)) == 20
+    assert max(map(cell_len, rows)) < 80
+
+
+@pytest.mark.parametrize("finished_count", [0, 30, 81])
+def test_live_table_fits_the_terminal_and_keeps_its_failure(finished_count):
+    table = build_table(20)
+    table.results = dict.fromkeys(table.cells[:finished_count], PASSED)
+    fail(table, table.cells[0])
+    lines = format_live_table(table, build_style(), 22).splitlines()
+    assert len(lines) <= 22
+    assert max(map(cell_len, lines)) < 80
+    assert lines[-1].startswith("✖a  order <b>7</b> was lost")
+
+
+def test_text_of_the_application_stays_text():
+    table = build_table()
+    fail(table, table.cells[0])
+    assert "\x1b" not in "".join(show(table))
+    page = render_table_page(table, COMMANDS, Path("app.html"))
+    assert "&lt;i&gt;worker" in page
+    assert "<b>7" not in page
