@@ -34,6 +34,7 @@ from cluster.telemetry.traffic import RequestRecord
 from cluster.text.phrases import format_count
 
 Mark = Literal["same", "fault", "added", "missing"]
+_Kind = tuple[str, str, tuple[str, ...]]  # of a unit: the tables at both ends, and the shapes
 
 _NEXT_UNITS_MAX: Final = 6  # enough for a retry of the victim's whole task, and too few for the task after it
 _ADDED_MAX: Final = 3
@@ -54,6 +55,7 @@ class CellStory(msgspec.Struct, frozen=True):
     Attributes:
         is_draining: Whether the check's output was still shrinking when its time ran out.
         clarity: How many of the struck request and the differences are about the check's ID, from 0 to 2.
+        effect: The kinds of write that the fault has added or removed.
     """
 
     headline: str
@@ -61,6 +63,7 @@ class CellStory(msgspec.Struct, frozen=True):
     advice: tuple[str, ...] = ()
     is_draining: bool = False
     clarity: int = 0
+    effect: frozenset[tuple[Mark, _Kind]] = frozenset()
 
 
 class _Difference(NamedTuple):
@@ -81,7 +84,7 @@ def tell_story(file: ServerFile, baseline: Run, cell: Cell, run: Run, diagnosis:
     lines = tuple(teller.list_lines())
     has_named_difference = any(has_id(line.text, story.followed_id) for line in lines if line.mark != "same")
     clarity = sum((teller.has_struck_trail, has_named_difference))
-    return CellStory(story.headline, lines, story.advice, is_draining, clarity)
+    return CellStory(story.headline, lines, story.advice, is_draining, clarity, teller.summarize_effect())
 
 
 class _Teller:
@@ -105,6 +108,9 @@ class _Teller:
         self._struck = next((unit for unit in self._units if any(map(unit.contains, struck_ids))), None)
         self._repeated_texts = self._find_repeated_texts() if self._id else set()
         self._trail.update(each for each in (*run.requests, *baseline.requests) if each.text in self._repeated_texts)
+        self._difference = self._compare()
+        self._missing = self._choose_missing(self._difference.missing)
+        self._added = self._choose_added(self._difference.added)
 
     def _find_repeated_texts(self) -> set[str]:
         """Return the victim's last writes that it later sent again. They may name the work only by a row's number."""
@@ -121,11 +127,15 @@ class _Teller:
     def has_struck_trail(self) -> bool:
         return self._struck is not None and self._struck.main in self._trail
 
+    def summarize_effect(self) -> frozenset[tuple[Mark, _Kind]]:
+        if self._missing:
+            return frozenset([("missing", self._identify(self._missing))])
+        return frozenset(("added", self._identify(unit)) for unit in self._added)
+
     def list_lines(self) -> Iterator[Line]:
-        difference = self._compare()
-        missing = self._choose_missing(difference.missing)
-        # Lost work needs only the retry that has failed to make up for it.
-        added = self._choose_added(difference.added)[:1] if missing else self._choose_added(difference.added)
+        difference = self._difference
+        missing = self._missing
+        added = self._added[:1] if missing else self._added  # lost work needs only the retry that did not make it up
         for unit in self._choose_earlier(difference.earlier, [] if missing else added):
             yield Line("same", self._describe(unit))
         if self._struck:
@@ -207,7 +217,7 @@ class _Teller:
         missing = [unit for unit in difference.missing if self._identify(unit) not in keys[1]]
         return difference._replace(missing=missing, added=difference.added if usual else [])
 
-    def _identify(self, unit: Unit) -> tuple[str, str, tuple[str, ...]]:
+    def _identify(self, unit: Unit) -> _Kind:
         tables = [self._servers[node].group if node in self._servers else node for node in (unit.source, unit.target)]
         return tables[0], tables[1], unit.shapes
 
@@ -291,8 +301,11 @@ class _Teller:
         return f"{victim} is paused for {format_length(self._cell.fault.for_us)} {moment}"
 
     def _choose_statement(self, unit: Unit) -> RequestRecord:
-        """Return the main statement, unless only another one is about the check's ID."""
-        related = [each for each in unit.statements if each in self._trail]
+        """Return the main statement, unless only another is about the check's ID or, without one, the struck table."""
+        if self._id or self._struck is None:
+            related = [each for each in unit.statements if each in self._trail]
+        else:
+            related = [each for each in unit.statements if each.subject == self._struck.statements[0].subject]
         if not related or unit.main in related:
             return unit.main
         return ([each for each in related if each.may_write] or related)[-1]

@@ -16,7 +16,7 @@ from cluster.text.phrases import format_count
 
 @dataclass(eq=False)
 class Failure:
-    """The cells that fail one check, and in which the fault strikes the same table. One bug usually explains them.
+    """The cells that fail one check, and have the same victim or the same effect. One bug usually explains them.
 
     Attributes:
         stories: That of each cell.
@@ -78,7 +78,7 @@ class Table:
 
     def _find_group(self, cell: Cell, check: str, story: CellStory) -> Failure | None:
         for failure in self.failures:
-            if failure.check == check and _name_cause(failure.example, failure.story) == _name_cause(cell, story):
+            if failure.check == check and any(_share_cause(cell, story, *each) for each in failure.stories.items()):
                 return failure
         return None
 
@@ -133,9 +133,14 @@ class Table:
         self.stop = RunVerdict(Verdict.UNKNOWN, reason, ExitCode.ENVIRONMENT if error else ExitCode.INTERRUPTED)
 
 
-def _name_cause(cell: Cell, story: CellStory) -> str:
-    if story.is_draining:  # every long pause leaves the same backlog, and it must not be taken for lost work
-        return "a backlog"
+def _share_cause(cell: Cell, story: CellStory, other: Cell, other_story: CellStory) -> bool:
+    if story.is_draining or other_story.is_draining:  # every long pause leaves a backlog, which is not lost work
+        return story.is_draining == other_story.is_draining
+    has_same_effect = bool(story.effect) and story.effect == other_story.effect
+    return has_same_effect or _name_victim(cell) == _name_victim(other)
+
+
+def _name_victim(cell: Cell) -> str:
     return cell.row.caller or f"restart of {cell.row.target}"
 
 
