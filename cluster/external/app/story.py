@@ -100,17 +100,25 @@ class _Teller:
         self._is_own_check = any(check.name == story.check for check in file.checks)
         self._units = list_units(run.requests)
         self._usual_units = list_units(baseline.requests)
-        self._trail: set[RequestRecord] = set()  # the requests about the ID, in both runs
-        if self._id:
-            self._trail.update(find_trail(self._id, run.requests).related)
-            self._trail.update(find_trail(self._usual_id, baseline.requests).related)
         struck_ids = [crash.request for crash in run.records.crashes if crash.request]
         self._struck = next((unit for unit in self._units if any(map(unit.contains, struck_ids))), None)
         self._repeated_texts = self._find_repeated_texts() if self._id else set()
-        self._trail.update(each for each in (*run.requests, *baseline.requests) if each.text in self._repeated_texts)
+        self._trail = self._select_trail(run, self._units, self._id)
+        self._usual_trail = self._select_trail(baseline, self._usual_units, self._usual_id)
         self._difference = self._compare()
         self._missing = self._choose_missing(self._difference.missing)
         self._added = self._choose_added(self._difference.added)
+
+    def _select_trail(self, run: Run, units: list[Unit], word: str) -> dict[Unit, list[RequestRecord]]:
+        """Return the units about an ID, each with those of its statements that are."""
+        if not word:
+            return {}
+        related = {request.id for request in find_trail(word, run.requests).related}
+        trail = {}
+        for unit in units:
+            if found := [each for each in unit.statements if each.id in related or each.text in self._repeated_texts]:
+                trail[unit] = found
+        return trail
 
     def _find_repeated_texts(self) -> set[str]:
         """Return the victim's last writes that it later sent again. They may name the work only by a row's number."""
@@ -125,7 +133,7 @@ class _Teller:
 
     @property
     def has_struck_trail(self) -> bool:
-        return self._struck is not None and self._struck.main in self._trail
+        return self._struck is not None and self._struck.main in self._trail.get(self._struck, ())
 
     def summarize_effect(self) -> frozenset[tuple[Mark, _Kind]]:
         if self._missing:
@@ -159,9 +167,7 @@ class _Teller:
         return self._compare_trails() if self._id else self._compare_next_units()
 
     def _compare_trails(self) -> _Difference:
-        units = [unit for unit in self._units if not self._trail.isdisjoint(unit.requests)]
-        usual = [unit for unit in self._usual_units if not self._trail.isdisjoint(unit.requests)]
-        difference = self._diff(usual, units)
+        difference = self._diff(list(self._usual_trail), list(self._trail))
         return difference._replace(missing=list(takewhile(self._is_consequence, difference.missing)))
 
     def _is_consequence(self, missing: Unit) -> bool:
@@ -224,7 +230,7 @@ class _Teller:
     # ---- the lines --------------------------------------------------------------------------------------------------
 
     def _has_id(self, unit: Unit) -> bool:
-        word = self._usual_id if unit in self._usual_units else self._id
+        word = self._usual_id if unit in self._usual_trail else self._id
         return bool(word) and any(contains_id(request, word) for request in unit.requests)
 
     def _choose_added(self, added: list[Unit]) -> list[Unit]:
@@ -303,7 +309,7 @@ class _Teller:
     def _choose_statement(self, unit: Unit) -> RequestRecord:
         """Return the main statement, unless only another is about the check's ID or, without one, the struck table."""
         if self._id or self._struck is None:
-            related = [each for each in unit.statements if each in self._trail]
+            related = self._trail.get(unit) or self._usual_trail.get(unit, [])
         else:
             related = [each for each in unit.statements if each.subject == self._struck.statements[0].subject]
         if not related or unit.main in related:

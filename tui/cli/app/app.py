@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -143,7 +144,9 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     if options["as_json"]:
         print(json.dumps(build_document(table, page, is_real_time=is_real_time), ensure_ascii=False))
     else:
-        print(format_report(table, ReportStyle(sys.stdout), commands, page, has_details=options["details"]))
+        height = shutil.get_terminal_size().lines if sys.stdout.isatty() else sys.maxsize
+        style = ReportStyle(sys.stdout)
+        print(format_report(table, style, commands, page, has_details=options["details"], height=height))
     return int(verdict.code)
 
 

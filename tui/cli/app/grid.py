@@ -126,12 +126,13 @@ def _format_rows(table: Table, rows: list[GridRow], width: int, paint: Paint) ->
     room = max(_LABEL_CELLS_MIN, width - 1 - route_cells - sum(widths) - len(widths) - 1)
     labels = _fit_labels(rows, room)
     label_cells = max(map(cell_len, labels))
+    gap = "  " if room - label_cells > len(widths) else " "
     for line in zip(*headings, strict=True):
         texts = (text.center(size) for text, size in zip(line, widths, strict=True))
-        yield paint(" ".join([" " * (route_cells + 1 + label_cells), *texts]).rstrip(), WAITING)
+        yield paint(gap.join([" " * route_cells, " " * label_cells, *texts]).rstrip(), WAITING)
     for each, route, label in zip(rows, routes, labels, strict=True):
         marks = (_place_mark(mark, size, paint) for mark, size in zip(each.marks, widths, strict=True))
-        yield " ".join([_pad(route, route_cells), _pad(label, label_cells), *marks]).rstrip()
+        yield gap.join([_pad(route, route_cells), _pad(label, label_cells), *marks]).rstrip()
 
 
 def _place_mark(mark: str, size: int, paint: Paint) -> str:

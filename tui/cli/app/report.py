@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 from typing import Final
 
@@ -23,6 +24,7 @@ _GRID_ROWS_MAX: Final = 14  # with the headings and the verdict, they fill 24 ro
 _PIPE_COLUMNS: Final = 120  # for the table alone, since each other row stays one line there
 _HEADLINES_MAX: Final = 5  # below a table that is still filling in
 _REASONS_MAX: Final = 4
+_CLOSING_ROWS: Final = 8  # the paths, the commands, the verdict and the prompt
 # The SGR parameters, by mark or by verdict.
 _COLORS: Final = {
     PASSED: "32",
@@ -49,10 +51,12 @@ def format_live_table(table: Table, style: ReportStyle, height: int) -> Terminal
 
 
 def format_report(
-    table: Table, style: ReportStyle, commands: Commands, page: str, *, has_details: bool
+    table: Table, style: ReportStyle, commands: Commands, page: str, *, has_details: bool, height: int = sys.maxsize
 ) -> TerminalText:
     report = _Report(table, style)
     lines = [*report.list_opening(), *report.list_results(has_details=has_details)]
+    if len(table.failures) > 1 and len(lines) > height - _CLOSING_ROWS:  # the first ones have scrolled out of view
+        lines += ["", *(report.format_headline(failure, lines_max=1)[0] for failure in table.failures)]
     rows = [*report.list_remarks(has_details=has_details), *_list_next_steps(table, commands, page)]
     verdict = table.derive_verdict()
     rows.append(("verdict", f"{wording.name_verdict(verdict)}: {verdict.reason}"))

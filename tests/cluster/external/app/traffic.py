@@ -1,5 +1,8 @@
 """`Traffic`: an application whose requests a test writes by hand. The real decoders record them."""
 
+from msgspec.structs import replace
+
+from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND
 from cluster.external.app.plan import build_plan
 from cluster.external.app.runs import Run
@@ -9,7 +12,16 @@ from cluster.external.application.patterns import Pattern
 from cluster.external.application.requests import RequestLog
 from cluster.external.application.work import WorkTally
 from cluster.server_file.model import Check, Server, ServerFile
-from cluster.telemetry.traffic import PHASE_RUNNING, DriverStopped, PhaseChanged, RunChecked
+from cluster.supervisor.opened_event import build_opened_event
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan
+from cluster.telemetry.traffic import (
+    KIND_USER_NODES,
+    PHASE_RUNNING,
+    CrashObserved,
+    DriverStopped,
+    PhaseChanged,
+    RunChecked,
+)
 from cluster.telemetry.verdict import Verdict
 from tests.cluster.net.decoding.conversations import READY, STARTUP, pg, resp
 
@@ -34,7 +46,11 @@ class Traffic:
         self._tally.is_counting = True
         self._log = RequestLog(self._tally, is_recording=True, keeps_values=True, passwords=())
         self._aims = Aims(self._tally)
-        self._items = [PhaseChanged(self._now_us, PHASE_RUNNING)]
+        opened = build_opened_event(run="sim", seed=0, nodes=FILE.nodes, voters=FILE.nodes, policy=Policy())
+        self._items = [
+            replace(opened, kind=KIND_USER_NODES, checks=("paid",)),
+            PhaseChanged(self._now_us, PHASE_RUNNING),
+        ]
         self.struck = []
         if fault:
             self._aims.arm(Aim(0, fault.verb, fault.targets, Pattern.parse(fault.after)))
@@ -55,6 +71,10 @@ class Traffic:
 
     def _inject(self, strike):
         self.struck.append((self._now_us, strike.exchange.request.text))
+        node = strike.exchange.attempt.route.source
+        verb = strike.aim.verb
+        self._items.append(FaultBegan(self._now_us, 1, verb, f"{verb} {node}", verb, (node,), 0, "script"))
+        self._items.append(CrashObserved(self._now_us, node, request=strike.exchange.id))
         return True
 
     def transact(self, *statements):
@@ -74,10 +94,14 @@ class Traffic:
         self._now_us += MS
         self._items.append(DriverStopped(self._now_us, USER, "SIGTERM"))
 
-    def finish(self):
+    def finish(self, evidence=""):
+        """With `evidence`, the check fails."""
         self._now_us += MS
+        self._items += self._log.take(self._now_us)
+        if evidence:
+            self._items.append(CheckStatusChanged(self._now_us, "paid", "violated", evidence, 1))
         result = RunChecked(self._now_us, work=self._tally.summarize(self._now_us))
-        return Run(items=[*self._items, *self._log.take(self._now_us), result], verdict=Verdict.PASS, reason="")
+        return Run(items=[*self._items, result], verdict=Verdict.PASS, reason="")
 
     def plan(self, *only):
         return build_plan(FILE, self.finish(), 35 * SECOND, only)

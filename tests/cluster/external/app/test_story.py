@@ -1,0 +1,60 @@
+"""A story's added and missing requests are the real differences between a cell and its baseline."""
+
+from cluster.causes.own.diagnosis import Diagnosis
+from cluster.external.app.story import tell_story
+from tests.cluster.external.app.traffic import FILE, USER, Traffic
+
+
+def ship(traffic, order, steps=("charged", "shipped")):
+    traffic.call("RPUSH", "orders", order, source=USER)
+    for step in steps:
+        traffic.call("SADD", step, order)
+
+
+def tell(pattern, work, evidence):
+    baseline = Traffic()
+    for number in range(5):
+        ship(baseline, f"A10{number}")
+    [cell] = baseline.plan(pattern).cells
+    traffic = Traffic(cell.fault)
+    for number in range(2):
+        ship(traffic, f"A10{number}")
+    work(traffic)
+    story = tell_story(FILE, baseline.finish(), cell, traffic.finish(evidence), Diagnosis("paid"))
+    return [(line.mark, line.text) for line in story.lines if line.mark != "fault"]
+
+
+def test_retry_is_added():
+    lines = tell(
+        "charged: response", lambda traffic: ship(traffic, "A102", ["charged", "charged", "shipped"]), "A102 paid twice"
+    )
+    assert lines == [
+        ("same", "worker to db: SADD charged A102 → OK"),
+        ("added", "worker to db: SADD charged A102 → OK"),
+    ]
+
+
+def test_step_that_never_came_is_missing():
+    lines = tell("charged: crash", lambda traffic: ship(traffic, "A102", ["charged"]), "A102 was never shipped")
+    assert lines[-1] == ("missing", "worker to db: SADD shipped A102")
+
+
+def test_order_that_the_baseline_never_reached_is_compared_with_another():
+    def work(traffic):
+        ship(traffic, "A102")
+        ship(traffic, "A161", steps=())
+
+    lines = tell("charged: pause", work, "A161 was never shipped")
+    assert [line for line in lines if line[0] != "same"] == [
+        ("missing", "worker to db: SADD charged, and 1 more request")
+    ]
+
+
+def test_check_without_an_id_follows_the_victim():
+    lines = tell(
+        "charged: response", lambda traffic: ship(traffic, "A102", ["charged", "charged", "shipped"]), "the total is 7"
+    )
+    assert lines[-2:] == [
+        ("added", "worker to db: SADD charged A102 → OK"),
+        ("same", "worker to db: SADD shipped A102 → OK"),
+    ]
