@@ -128,7 +128,7 @@ def _format_rows(table: Table, rows: list[GridRow], width: int, paint: Paint) ->
     label_cells = max(map(cell_len, labels))
     gap = "  " if room - label_cells > len(widths) else " "
     for line in zip(*headings, strict=True):
-        texts = (text.center(size) for text, size in zip(line, widths, strict=True))
+        texts = [text.center(size) for text, size in zip(line, widths, strict=True)]
         yield paint(gap.join([" " * route_cells, " " * label_cells, *texts]).rstrip(), WAITING)
     for each, route, label in zip(rows, routes, labels, strict=True):
         marks = (_place_mark(mark, size, paint) for mark, size in zip(each.marks, widths, strict=True))
