@@ -270,6 +270,14 @@ async def test_startup_error_names_the_server_the_cause_and_the_log(labs, defect
 
 
 @pytest.mark.exhaustive
+async def test_startup_error_explains_that_a_name_needs_simulation(labs):
+    code = "import socket; socket.getaddrinfo('db', 80, flags=socket.AI_NUMERICHOST)"  # so that no DNS server is asked
+    lab = await start_text(labs, describe_server(program=[sys.executable, "-Sc", code]))
+    await lab.over()
+    assert "a server's name, that resolves only in simulation" in lab.view.traffic.failure
+
+
+@pytest.mark.exhaustive
 async def test_startup_error_names_the_opened_port_and_the_logged_exception(labs):
     code = (
         "import socket, threading; listener = socket.create_server(('127.0.0.1', 0)); "

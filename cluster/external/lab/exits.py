@@ -26,6 +26,7 @@ from cluster.external.programs.crash_logs import (
 )
 from cluster.external.programs.target import Program
 from cluster.external.protocol import control
+from cluster.external.servers.host_names import explain_unresolved_name
 from cluster.faults.fault_table import FaultTable
 from cluster.processes.limits import describe_full_disk
 from cluster.supervisor.fleet import Fleet
@@ -139,12 +140,13 @@ class ExitHandler:
         command = list(map(os.fsdecode, program.command))
         if cause and (program.is_setup_step or self._phases.current != traffic.PHASE_STARTING):
             cause += trace_error(self._read_last_stderr(exit), command).location
+        unresolved = explain_unresolved_name(self._read_last_stderr(exit), self._target.servers) if cause else ""
         if program.is_setup_step:
-            self._phases.fail(f"the setup step {program.name} {status}{cause} {log}")
+            self._phases.fail(f"the setup step {program.name} {status}{cause}{unresolved} {log}")
         elif self._phases.current == traffic.PHASE_STARTING:
             if cause:
                 cause += explain_startup_error(self._read_last_stderr(exit), command)
-            advice = _advise_after_exit(program, exit)
+            advice = unresolved or _advise_after_exit(program, exit)
             self._phases.fail(f"{program.name} {status} during {self._target.startup_name}{cause}{advice} {log}")
         elif program.is_adapter:  # many adapters exit when a fault breaks their connection
             text = f"{program.name} {status}{cause}; restarting it {log}"
@@ -179,6 +181,7 @@ class ExitHandler:
         lines = self._read_last_stderr(exit)
         action, hint = self._policy.decide(exit, has_stack_trace=ends_with_stack_trace(lines))
         if action == "fail":
+            hint = explain_unresolved_name(lines, self._target.servers).removeprefix("; ") or hint
             exit = replace(exit, log_tail=select_last_words(lines, command, exit.exit_code))
             detail = ViolationDetail(exit=exit, hint=hint)
             text += f"; {hint}" if hint else ""

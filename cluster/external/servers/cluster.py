@@ -21,6 +21,7 @@ from cluster.external.router.live_clock import LiveClock
 from cluster.external.router.loop import TICK_US
 from cluster.external.servers.checks import ApplicationChecks
 from cluster.external.servers.exceptions import LoggedExceptions
+from cluster.external.servers.host_names import explain_unresolved_name
 from cluster.external.servers.link_sampler import LinkSampler
 from cluster.external.servers.monitor import ServerMonitor, explain_ports
 from cluster.external.servers.roles import ShardRoles
@@ -54,12 +55,14 @@ class ServerCluster:
         list_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
         list_udp_ports: Callable[[NodeId], Collection[int]] = lambda _: (),
         list_links: Callable[[], Sequence[LinkCounters]] = tuple,
+        resolves_names: bool = False,
     ) -> None:
         self._spec = spec
         self._clock = clock
         self._outbox = outbox
         self._tasks = tasks
         self._explain_network = explain_network
+        self._resolves_names = resolves_names
         self._list_ports = list_ports
         self._list_udp_ports = list_udp_ports
         self.exceptions = LoggedExceptions(spec.servers)
@@ -110,6 +113,11 @@ class ServerCluster:
         return self._starting[node].find_progress(self._clock.machine_us) if is_overdue else None
 
     def _explain_start(self, server: Server) -> str:
+        lines = [self.exceptions.describe_server(server.name), self._starting[server.node].last_line]
+        unresolved = "" if self._resolves_names else explain_unresolved_name(lines, self._spec.servers)
+        return self._describe_start(server) + unresolved
+
+    def _describe_start(self, server: Server) -> str:
         exception = self.exceptions.describe_server(server.name)
         # A server that has been ready before knows its ports, and has just not opened them all.
         ports = () if self.monitors[server.node].has_been_ready else self._list_ports(server.node)
