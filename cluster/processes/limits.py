@@ -65,6 +65,16 @@ def describe_limit_error(error: BaseException) -> str:
     return ""
 
 
+def describe_memory_limits() -> str:
+    """Return a text such as "`ulimit -v` is 3.8 GiB" if a process's address space is limited, or ""."""
+    limits = []
+    for resource_id, option in ((resource.RLIMIT_AS, "-v"), (resource.RLIMIT_DATA, "-d")):
+        size_bytes = resource.getrlimit(resource_id)[0]
+        if size_bytes != resource.RLIM_INFINITY:
+            limits.append(f"`ulimit {option}` is {size_bytes / 2**30:.1f} GiB")
+    return " and ".join(limits)
+
+
 def _raise_limit(resource_id: int, wanted: int) -> int:
     """Raise a soft limit towards `wanted`, and return the resulting limit."""
     soft, hard = (wanted if value == resource.RLIM_INFINITY else value for value in resource.getrlimit(resource_id))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import os
 import re
@@ -22,6 +23,7 @@ from cluster.external.sim.runtimes.native.settings import (
 )
 from cluster.external.sim.runtimes.toolchain import capture_output, create_build_cache
 from cluster.processes.cleaner import remove_on_exit
+from cluster.processes.limits import describe_memory_limits
 from cluster.runtime.platform.system import describe_system, is_x86_64_linux
 
 SOURCE_DIR: Final = Path(__file__).parent
@@ -38,6 +40,7 @@ _C_FLAGS: Final = (
 )
 # Programs that are not relocatable need the usual address. runtime/state.h has the rest of the layout.
 _LINK_FLAGS: Final = ("-fPIE", "-static", "-Wl,-Ttext-segment=0x561000000000")
+_RESERVED_GIB: Final = 5.2  # for the socket buffers and the threads' stacks in runtime/state.h
 _PROBE: Final = ("/bin/sh", "-c", "(echo $$)")  # loads a program, forks and waits
 
 
@@ -63,6 +66,12 @@ def explain_unavailable() -> str:
     except EnvironmentFailed as error:
         return str(error)
     return ""
+
+
+def explain_memory_limit() -> str:
+    """Return why a simulated program may be unable to allocate memory, or "" if there is no limit."""
+    limits = describe_memory_limits()
+    return limits and f"{limits}, but the simulator reserves {_RESERVED_GIB} GiB of address space beside each program"
 
 
 def run_compiler(directory: Path, arguments: list[str]) -> None:
@@ -102,6 +111,8 @@ def _probe(build: Build) -> Build:
     command, _ = build_launch(build, _PROBE, "probe", {})
     status, output, errors = capture_output(command)
     if '{"type":"exit","number":0}' not in output:  # only a trapped call can report this
+        if f"(errno {errno.ENOMEM})" in errors and (limit := explain_memory_limit()):
+            raise EnvironmentFailed(limit)
         raise EnvironmentFailed(errors.strip().partition("\n")[0] or f"the native runtime failed with status {status}")
     return build
 
