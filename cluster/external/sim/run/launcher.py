@@ -39,6 +39,7 @@ class Launcher(NamedTuple):
     turns_before_hang: int | None = None  # in an earlier run of the same setup
     cutoff: Cutoff | None = None
     log_setup_step: Callable[[StderrLine], None] | None = None  # no event has these lines
+    opened_ns: int = 0  # the real time before the first run of servers, to find the files that have changed since
 
     @property
     def kind(self) -> TargetKind:

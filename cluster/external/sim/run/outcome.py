@@ -39,11 +39,12 @@ TurnWatcher = Callable[[Micros, NodeId, Turn], None]
 
 
 class Output(NamedTuple):
-    """A line that a node wrote to stdout."""
+    """A line that a node wrote to stdout or, if `is_summary`, a text that stands for all lines of a turn."""
 
     at_us: Micros
     node: NodeId
     line: bytes
+    is_summary: bool = False
 
 
 class Extension(StrEnum):
@@ -94,7 +95,8 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         lost_changes: The file operations that a power loss discarded or tore.
         crash_details: Where each crash inside a step struck, and what each power loss discarded.
         fault_points: Where each fault with a `CrashPoint` or a `Trigger` struck, in words, by the fault's ID.
-        imports: The paths of the files that the nodes imported, apart from the standard library.
+        imports: The paths of the files that the nodes imported, apart from the standard library. For servers, those
+            of all files that they read, and of the directories that they listed.
         downtime_us: See `RecoveryCheck.downtime_us`.
         state_checks: The checks of the nodes' reported state that examined anything.
         state_gaps: What each of the others lacked.
@@ -106,6 +108,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
         hint: The likeliest reason for a failure or a vacuous run, and the next step.
         lacks_election: Whether the run is vacuous after a long wait in which every state line showed a follower.
         busy_node: The first node that slowed the simulation with a busy loop, or "".
+        reconnecting_node: Likewise, by repeating a refused connection without a pause.
         actions: How often each named action succeeded.
         action_failures: Why each attempt at an action failed, by the action's name.
         situations, milestones: See `ReachCounter`.
@@ -161,6 +164,7 @@ class ProgramOutcome(msgspec.Struct, frozen=True, kw_only=True):
     hint: str = ""
     lacks_election: bool = False
     busy_node: NodeId = ""
+    reconnecting_node: NodeId = ""
     actions: dict[str, int] = {}
     action_failures: dict[str, list[str]] = {}
     situations: dict[Situation, int] = {}

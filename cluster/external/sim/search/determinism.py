@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+import os
 from binascii import a2b_base64
 from collections import Counter
 from itertools import zip_longest
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import HANG
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
+from cluster.external.sim.disk.machine import list_first
 from cluster.external.sim.driver import run_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Output, ProgramOutcome, RunListener, format_hang
 from cluster.external.sim.run.state_options import StateOptions
+from cluster.external.sim.search.changed_paths import is_own_output, list_changed_paths
 from cluster.external.targets import TargetKind
 from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.passwords import mask_passwords
@@ -36,7 +40,7 @@ class Divergence(msgspec.Struct, frozen=True):
     """The first difference between two runs of one seed.
 
     `first` and `second` describe the output at that position in each run. They are empty if the run that differed kept
-    no output, and did not differ again.
+    no output, and did not differ again. `changed` has the paths whose change during the sweep explains the difference.
     """
 
     seed: int
@@ -45,6 +49,7 @@ class Divergence(msgspec.Struct, frozen=True):
     at_s: float = 0.0
     first: str = ""
     second: str = ""
+    changed: tuple[str, ...] = ()
 
 
 def find_divergence(
@@ -68,15 +73,44 @@ def find_divergence(
         return None
     for other in (fresh,) if is_same else (fresh, launcher):
         second: list[Output] = []
-        run_program(other, setup, outputs=second)
+        latest = run_program(other, setup, outputs=second)
         if first != second:
-            return _describe(setup.seed, first, second, launcher.kind)
+            divergence = _describe(setup.seed, first, second, launcher.kind)
+            changed = _list_changes(launcher, outcome, latest)
+            # The change may have come between these two runs. The next one then repeats the second.
+            if changed and run_program(other, setup).trace_hash == latest.trace_hash:
+                return _blame_changes(divergence, changed)
+            return divergence
     if is_same and launcher.state_options.watches:
         unwatched = run_program(launcher._replace(state_options=StateOptions()), setup)
         if unwatched.trace_hash != outcome.trace_hash:
             raise UsageError("a --watch expression changes the run; it must only read the program's variables")
+    if is_same:
+        return None
     cause = _VALUE_CAUSE if launcher.kind.has_messages else _SERVER_CAUSE
-    return None if is_same else Divergence(setup.seed, f"{cause}; or another machine's runtime")
+    divergence = Divergence(setup.seed, f"{cause}; or another machine's runtime")
+    changed = _list_changes(launcher, outcome, repeated)
+    return _blame_changes(divergence, changed) if changed else divergence
+
+
+def _list_changes(launcher: Launcher, earlier: ProgramOutcome, later: ProgramOutcome) -> list[str]:
+    if not launcher.opened_ns:
+        return []
+    changed = list_changed_paths({*earlier.imports, *later.imports}, launcher.opened_ns)
+    if all(map(is_own_output, changed)):
+        # A program can also test whether a file exists, which is not reported.
+        folder = os.path.dirname(launcher.runtime.program)
+        nearby = [path for path in list_changed_paths([folder], launcher.opened_ns) if not is_own_output(path)]
+        return nearby or changed
+    return changed
+
+
+def _blame_changes(divergence: Divergence, paths: list[str]) -> Divergence:
+    advice = "leave the programs' files alone during a sweep, and run it again"
+    if all(map(is_own_output, paths)):
+        advice = "a program lists that folder, so save the repros elsewhere with --out"
+    shown = [path.encode(errors="replace").decode() for path in paths]
+    return replace(divergence, cause=f"the change to {list_first(shown)}; {advice}", changed=tuple(shown))
 
 
 def _describe(seed: int, first: list[Output], second: list[Output], kind: TargetKind) -> Divergence:
@@ -103,6 +137,8 @@ def _describe(seed: int, first: list[Output], second: list[Output], kind: Target
 
 def _decode_packet(output: Output, secrets: tuple[str, ...]) -> Output:
     """Make a packet readable. `servers.host` describes the format."""
+    if output.is_summary:
+        return output
     kind, socket, *words = output.line.decode().split(" ")
     text = f"{kind} on socket {socket}"
     if kind in ("data", "datagram", "stdout"):

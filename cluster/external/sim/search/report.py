@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from cluster.causes.own.diagnosis import Diagnosis, summarize_experiments
 from cluster.commands import display_command
 from cluster.core.types import SECOND
+from cluster.external.sim.disk.machine import list_first
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import ProgramIdentity
 from cluster.external.sim.run.diagnostics import FSYNC_NOTE
@@ -186,9 +187,11 @@ def _advise_on_failover(plan: SweepPlan, totals: ProgramTotals) -> str:
 
 
 def _derive_sweep_verdict(plan: SweepPlan, totals: ProgramTotals) -> RunVerdict:
-    if totals.divergence is not None:
-        reason = f"the program is not deterministic: two runs of seed {totals.divergence.seed} differ"
-        return RunVerdict(Verdict.UNKNOWN, reason)
+    if divergence := totals.divergence:
+        cause = "the program is not deterministic:"
+        if divergence.changed:
+            cause = f"{list_first(divergence.changed)} changed during the sweep, and"
+        return RunVerdict(Verdict.UNKNOWN, f"{cause} two runs of seed {divergence.seed} differ")
     is_vacuous = False
     reason = ""
     if Verdict.UNKNOWN in totals.verdicts:

@@ -13,6 +13,7 @@ from __future__ import annotations
 import gc
 import math
 import os
+import time
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -92,7 +93,9 @@ def open_servers(
         params = (f"{name}={value}" for name, value in list_params(file).items() if name in given_params)
         options = tuple(word for param in params for word in ("--param", param)) + state_options.list_arguments()
         identity = replace(identify_program([os.path.basename(file.path)], runtime), options=options)
-        launcher = Launcher(runtime, work_dir=work_dir, state_options=state_options, servers=file)
+        launcher = Launcher(
+            runtime, work_dir=work_dir, state_options=state_options, servers=file, opened_ns=time.time_ns()
+        )
         yield ServerProgram(launcher, identity, file)
 
 
