@@ -124,3 +124,5 @@ def run_program(
         except Exception as error:
             error.add_note(f"in seed {setup.seed}")
             raise
+        finally:
+            run.trace.close()

@@ -52,10 +52,10 @@ from cluster.external.sim.run.outcome import (
 from cluster.external.sim.run.parts import Nodes, RunEngine
 from cluster.external.sim.run.progress import ProgressWatch
 from cluster.external.sim.run.reach import ReachCounter, Situation
+from cluster.external.sim.run.trace import Trace
 from cluster.external.sim.runtimes.turns import NodeHung, Turn
 from cluster.external.sim.setup import FileChange, PlannedOperation, ProgramSetup, Stall
 from cluster.server_file.passwords import mask_passwords
-from cluster.sim.trace_hash import TraceHasher
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry import traffic
@@ -99,7 +99,6 @@ class Run(ABC):
         self._launcher = launcher
         self._setup = setup
         self._listener = listener
-        self._outputs = outputs
         self._watch = watch
         self.clock = clock = self.clock_type()
         clock.lab_us = clock.machine_us = _START_US
@@ -126,7 +125,7 @@ class Run(ABC):
         self._events.listen(self._reach.handle_event)
         if listener is not None:
             self._events.listen(listener)
-        self._hasher = TraceHasher()
+        self.trace = Trace(outputs)
         self._problems: dict[tuple[control.ProblemKind, str], str] = {}  # the first text of each kind and code
         self._invocations = Invocations(self._started)
         self._violated_us: dict[str, Micros] = {}
@@ -286,9 +285,7 @@ class Run(ABC):
         now_us = self.clock.lab_us
         self._turns += 1
         if turn.lines:
-            self._hasher.add((now_us, node, turn.lines))
-            if self._outputs is not None:
-                self._outputs += [Output(now_us, node, line) for line in turn.lines]
+            self.trace.add(now_us, node, turn.lines)
         if turn.has_reports:
             self._record_reports(node, turn, now_us)
         if turn.busy_thread or turn.is_polling:
@@ -410,7 +407,7 @@ class Run(ABC):
             findings=findings,
             undecided=undecided,
             fails_if_strict=not findings and bool(warnings) and bool(list_warnings(view)),
-            trace_hash=self._hasher.digest(),
+            trace_hash=self.trace.digest(),
             virtual_us=self.clock.lab_us,
             began_us=self._began_us,
             ended_us=self._ended_us,
