@@ -96,12 +96,18 @@ def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], r
     return tuple(replace(server, masked=masked, passwords=list_spellings(passwords)) for server in servers)
 
 
-def allocate_simulated(file: ServerFile) -> dict[NodeId, Allocation]:
+def allocate_simulated(file: ServerFile, *, avoids_proxy_ports: bool = True) -> dict[NodeId, Allocation]:
     """Return the directories and ports that every simulated run uses."""
     numbers = itertools.count(_FIRST_SIMULATED_PORT, _SIMULATED_PORT_STEP)
+    reserved = {each.proxy_port: (each.node, each.client_port) for each in file.servers if avoids_proxy_ports}
     allocations = {}
     for program in file.programs:
-        ports = {name: next(numbers) for name in program.ports}
+        ports = {}
+        for name in program.ports:
+            number = next(numbers)
+            while number in reserved and reserved[number] != (program.node, name):
+                number = next(numbers)
+            ports[name] = number
         allocations[program.node] = Allocation(data_dir=f"/faultline-{program.node}", ports=ports, proxy_ports=ports)
     return allocations
 

@@ -44,7 +44,7 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 #     story as fields. It replaces version 11.
 # 13: `ProgramSetup.follows_requests`, patterns that end in `returns data`, and the results of an application's requests
 #     and checks. It replaces version 12. The built-in cluster uses it for `Setup.reenactment`, and for the
-#     overrides of `what if`.
+#     overrides of `what if`. It also has `ProgramSetup.resolves_names`.
 VERSION: Final = 13
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13)
 _VERSION_WITH_WHAT_IF: Final = 13

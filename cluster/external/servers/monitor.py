@@ -75,6 +75,7 @@ class ServerMonitor:
         `epoch` increases with each start of the server. `on_ready` is called once the server is ready and has passed
         `check_listeners`. For an attached server, `epoch` and `pid` are 0.
         """
+        probes.PROBED_NODE.set(self._server.node)
         self._is_starting = True
         self.is_start_overdue = False
         await self._wait_until_ready()
@@ -141,6 +142,7 @@ class ServerMonitor:
 
         `try_read` is the workload's method for this server. An exit or an overdue start has its own report.
         """
+        probes.PROBED_NODE.set(self._server.node)
         timeout_us = self._options.init_timeout_us
         deadline_us = self._clock.lab_us + timeout_us
         while is_running() and not self.is_start_overdue:

@@ -11,6 +11,7 @@ import re
 import socket
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import closing, suppress
+from contextvars import ContextVar
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -26,6 +27,8 @@ RESPONSE_BYTES_MAX: Final = 8 * 1024
 MEMBERS_BYTES_MAX: Final = 256 * 1024
 TIMEOUT_S: Final = 1.0
 COMMAND_TIMEOUT_S: Final = 5.0
+# The server that the current task probes. In simulation, several can listen at the same address.
+PROBED_NODE: Final = ContextVar("probed_node", default="")
 # A TCP response has no framing. It is complete once it matches the probe's patterns, or once no more data arrives for
 # this long.
 _QUIET_S = 0.05

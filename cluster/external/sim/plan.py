@@ -302,6 +302,7 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         checks_recovery=True,
         rereads_missing=True,
         checks_writes=True,
+        resolves_names=True,
         follows_requests=True,
     )
     if plan.is_adaptive:

@@ -227,7 +227,7 @@ def _sweep(
         if options["explore"] and totals.activity.startswith("running"):
             parts = [f"{elapsed_s:.0f}/{wall_max_s:.0f} s", describe_coverage(plan, totals, elapsed_s)]
         # This precedes the parts that a narrow terminal cuts off.
-        busy = totals.busy_node and f"slowed by a busy loop in {names.get(totals.busy_node, totals.busy_node)}"
+        busy = totals.describe_slowdown(names)
         skipped = f"{totals.known_seeds} known" if totals.known_seeds else ""
         return ", ".join(filter(None, (count, f"{totals.failing_seeds} failing", skipped, busy, *parts)))
 

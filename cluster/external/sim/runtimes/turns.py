@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Literal, NamedTuple, Protocol
+from typing import Final, Literal, NamedTuple, Protocol
 
 import msgspec
 
@@ -12,6 +12,8 @@ from cluster.core.types import Micros
 from cluster.external.sim.disk.failed_syncs import SyncResult
 from cluster.external.sim.disk.model import FileOperation, OutsideFile, Target
 from cluster.external.sim.setup import Stall
+
+MISSING_CALL: Final = "the system call "  # starts an entry of `Turn.missing` that is no file
 
 
 class Watched(NamedTuple):
@@ -46,6 +48,7 @@ class Turn(msgspec.Struct, gc=False):
     has_reports: bool = False  # other than `idle`
     busy_thread: str = ""  # one that was preempted because it loops without waiting
     is_polling: bool = False  # whether the server has kept waking up for nothing; the run sets it
+    is_reconnecting: bool = False  # likewise, whether it has repeated a refused connection without a pause
 
 
 class NodeError(FaultlineError):

@@ -134,7 +134,8 @@ class ProgramTotals(BaseTotals):
         action_failures: How often each action failed, and why it first did.
         settings: See `Coverage`.
         dead_thread, checks: See `qualify_pass`.
-        seeds_without_election, busy_node: See `lacks_election` and `busy_node` of `ProgramOutcome`.
+        seeds_without_election: See `lacks_election` of `ProgramOutcome`.
+        busy_node, reconnecting_node: As in `ProgramOutcome`.
         wall_max_s: The sweep ends with the first seed that finishes after this time.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
@@ -179,6 +180,7 @@ class ProgramTotals(BaseTotals):
     checks: frozenset[str] = frozenset()
     seeds_without_election: int = 0
     busy_node: NodeId = ""
+    reconnecting_node: NodeId = ""
     next_seed: int = 0
     wall_max_s: float = math.inf
     activity: str = ""
@@ -226,10 +228,20 @@ class ProgramTotals(BaseTotals):
         self.activity = activity
         self.detail = ""
 
+    def describe_slowdown(self, names: Mapping[NodeId, str]) -> str:
+        """Return a short phrase about the program that slows the sweep, or ""."""
+        node = self.reconnecting_node or self.busy_node
+        name = names.get(node, node)
+        if self.reconnecting_node:
+            return f"{name} reconnects without a pause"
+        return f"slowed by a busy loop in {name}" if node else ""
+
     def follow_turn(self, now_us: Micros, node: NodeId, turn: Turn) -> None:
         self.detail = f"at {now_us / SECOND:.3f} s"
         if turn.busy_thread or turn.is_polling:  # the user must not have to wait for the end of a slow seed
             self.busy_node = self.busy_node or node
+        if turn.is_reconnecting:
+            self.reconnecting_node = self.reconnecting_node or node
 
     def add(self, outcome: ProgramOutcome, classes: Mapping[tuple[str, str], Classified] = {}) -> None:
         """Count a seed. `classes` is the result of `classify_failures`, if the sweep tells failures apart."""
@@ -257,6 +269,7 @@ class ProgramTotals(BaseTotals):
         self.dead_thread = self.dead_thread or outcome.dead_thread
         self.seeds_without_election += outcome.lacks_election
         self.busy_node = self.busy_node or outcome.busy_node
+        self.reconnecting_node = self.reconnecting_node or outcome.reconnecting_node
         self.checks |= outcome.checks
         self.shortest_us = min(self.shortest_us or outcome.ended_us, outcome.ended_us)
         self.longest_us = max(self.longest_us, outcome.ended_us)

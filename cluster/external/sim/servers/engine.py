@@ -85,7 +85,7 @@ class ServerEngine:
         self.sandbox = sandbox
         self.loop = loop
         self.outbox = Outbox(loop.clock)
-        self.network = Network(Wires(loop, setup.seed, setup.options, packet_log), sandbox.ports)
+        self.network = Network(Wires(loop, setup.seed, setup.options, packet_log), sandbox.ports, sandbox.aliases)
         self.programs = Programs(
             setup,
             sandbox,
@@ -124,6 +124,7 @@ class ServerEngine:
             list_ports=self.network.list_ports,
             list_udp_ports=partial(self.network.list_ports, protocol="udp"),
             list_links=self.network.wires.links.counters,
+            resolves_names=True,
         )
         self.cluster.exceptions.explain = self.network.wires.describe_recent_split
         self.states = self.cluster.states

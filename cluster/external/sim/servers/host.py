@@ -18,6 +18,7 @@ from typing import Final
 
 from cluster.core.types import MS, SECOND
 from cluster.external.proxy.links import Link
+from cluster.external.servers.probes import PROBED_NODE
 from cluster.external.sim.servers.addresses import Address
 from cluster.external.sim.servers.network import Binding, Network
 from cluster.external.sim.servers.tcp import BacklogFull, Endpoint, Timeouts
@@ -40,6 +41,7 @@ class Host:
     def __init__(self, network: Network, machine: str) -> None:
         self._network = network
         self._machine = machine
+        self._probed = PROBED_NODE.get()
         self._endpoints: dict[int, Endpoint] = {}
         self._bindings: dict[int, Binding] = {}
         self._full_listeners: set[int] = set()
@@ -105,7 +107,7 @@ class Host:
                 self._bindings[socket] = Binding(self._machine, address, receiver, accept, remote)
                 self._network.bind(self._bindings[socket])
             case b"connect", (local, remote):
-                self._endpoints[socket] = self._network.connect(self._machine, local, remote, receiver)
+                self._endpoints[socket] = self._network.connect(self._machine, local, remote, receiver, self._probed)
                 self.on_connect(self._endpoints[socket])
             case b"window", (size_bytes,):
                 self._endpoints[socket].widen_window(size_bytes)

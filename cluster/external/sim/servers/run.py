@@ -32,6 +32,7 @@ from cluster.external.sim.servers.final_checks import FinalChecks
 from cluster.external.sim.servers.fleet import ServerFleet
 from cluster.external.sim.servers.leaders import LeaderWatch, find_leader
 from cluster.external.sim.servers.loop import VirtualClock, VirtualLoop
+from cluster.external.sim.servers.obstacles import Obstacles
 from cluster.external.sim.servers.recovery import RecoveryProbe
 from cluster.external.sim.servers.requests import RequestStriker
 from cluster.external.sim.servers.sandbox import Sandbox
@@ -67,17 +68,18 @@ class ServerRun(Run):
         self._idle_turns = Counter[NodeId]()  # without input or output
         probed = tuple(server.node for server in file.servers if server.role)
         voters = probed or self._setup.nodes
-        sandbox = Sandbox(file, data_dir)
+        sandbox = Sandbox(file, data_dir, has_aliases=self._setup.resolves_names)
         loop = VirtualLoop(self.clock)
         with stay_on_one_cpu(), loop.activate():
             self._engine = self._create_engine(sandbox, loop)
+            self._obstacles = Obstacles(file, self._engine.network)
             with closing(self._engine):
                 self._create_parts(file)
                 self._connect_listeners(has_role_probes=bool(probed))
                 opened = replace(self._describe_lab(), voters=voters, servers=sandbox.server_infos)
                 outcome = self._run_phases(opened)
         outcome = self._add_server_results(outcome, voters)
-        return self._explain(outcome, file)
+        return self._obstacles.explain(self._explain(outcome, file))
 
     # ---- the parts --------------------------------------------------------------------------------------------------
 
@@ -152,9 +154,13 @@ class ServerRun(Run):
     # ---- phases -----------------------------------------------------------------------------------------------------
 
     def _start_nodes(self) -> None:
-        super()._start_nodes()
-        self._engine.await_cluster(self._setup.service_timeout_us)
-        self._run_until(lambda: self._engine.is_formed)
+        try:
+            super()._start_nodes()
+            self._engine.await_cluster(self._setup.service_timeout_us)
+            self._run_until(lambda: self._engine.is_formed)
+        except (EnvironmentFailed, PrecheckFailed) as error:
+            error.args = (f"{error}{self._obstacles.explain_failed_start(str(error))}",)
+            raise
         # Test a cluster that has been up for a while. Many servers never sync the files of their first start, such as
         # Consul's node-id, and that one failure would hide all others.
         for machine in self._nodes.machines.values():
@@ -259,6 +265,7 @@ class ServerRun(Run):
     def _record_turn(self, node: NodeId, turn: Turn) -> None:
         states = self._engine.states
         is_server = node in self._setup.nodes
+        self._obstacles.record_turn(node, turn)
         # pkill tries many files, and a failed action is reported anyway.
         if turn.missing and node.endswith(action_process_name("")):
             turn = replace(turn, missing=())

@@ -8,17 +8,21 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.commands.targets import CLIENT
 from cluster.external.programs.target import describe_server
 from cluster.external.sim.disk.file_table import FileTable
-from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS
+from cluster.external.sim.servers.addresses import EPHEMERAL_PORTS, assign_hosts
+from cluster.external.sim.servers.routing import Aliases
+from cluster.external.sim.servers.wires import OBSERVER
 from cluster.processes.environment import server_environment
 from cluster.server_file.host import with_search_path
-from cluster.server_file.model import Check, ServerFile
+from cluster.server_file.model import Allocation, Check, ServerFile
 from cluster.server_file.placeholders import allocate_simulated, expand_servers
 from cluster.server_file.presets import remove_quiet_args
 
@@ -45,22 +49,24 @@ class Sandbox:
     Attributes:
         programs: The servers and the setup steps, with their placeholders expanded, by node.
         ports: The name of each declared port, such as "n1.peer". A port is its own proxy, because faults reach all.
+        aliases: The addresses of the servers' names, and the fixed proxy ports, if `has_aliases`.
         free_ports: The ranges of ephemeral ports that no host is using.
         settings: The runtime's settings for every program.
     """
 
-    def __init__(self, file: ServerFile, root: Path) -> None:
+    def __init__(self, file: ServerFile, root: Path, *, has_aliases: bool = True) -> None:
         self.root = root = root.resolve()
         if not file.keeps_request_values:
             # Any further argument changes a run, so saved repros would not replay. `Redactor` masks those log lines.
             file = replace(file, servers=tuple(map(remove_quiet_args, file.servers)))
-        allocations = allocate_simulated(file)
+        allocations = allocate_simulated(file, avoids_proxy_ports=has_aliases)
         expanded = [with_search_path(each, file.constants) for each in expand_servers(file, allocations, "sim")]
         self.programs = {each.node: each for each in expanded if not isinstance(each, Check)}
         self.checks = tuple(each for each in expanded if isinstance(each, Check))
         self.servers = tuple(self.programs[node] for node in file.nodes)
         self.server_infos = tuple(describe_server(server, allocations[server.node]) for server in self.servers)
         self.ports = {port.port: f"{info.node}.{port.name}" for info in self.server_infos for port in info.ports}
+        self.aliases = _list_aliases(file, allocations) if has_aliases else Aliases()
         count = _HOSTS_PER_PROGRAM * len(file.programs) + 1
         size = len(EPHEMERAL_PORTS) // count
         self.free_ports = [EPHEMERAL_PORTS[index * size : (index + 1) * size] for index in range(count)]
@@ -85,7 +91,8 @@ class Sandbox:
         root = self.root
         for name in ("etc", "tmp", "shm"):
             (root / name).mkdir()
-        for name, text in _ETC_FILES.items():
+        hosts = _ETC_FILES["hosts"] + _format_hosts(file, self.aliases.hosts)
+        for name, text in (_ETC_FILES | {"hosts": hosts}).items():
             (root / "etc" / name).write_text(text, encoding="utf-8")
             os.utime(root / "etc" / name, (1, 1))
         (root / "etc" / "localtime").symlink_to("/usr/share/zoneinfo/Etc/UTC")  # a missing file means UTC too
@@ -94,6 +101,24 @@ class Sandbox:
         mounts |= {_HOME: root / "home", "/dev/shm": root / "shm", "/tmp/hsperfdata_nobody": root / "absent" / "file"}
         # An interpreter must be able to list the directory of the user's code.
         return mounts if "/tmp" in (os.getcwd(), file.constants.get("dir")) else mounts | {"/tmp": root / "tmp"}
+
+
+def _list_aliases(file: ServerFile, allocations: Mapping[str, Allocation]) -> Aliases:
+    """`{PORT.proxy}` stays the port's own number even with a `proxy_port`, so that the key changes no seed."""
+    fixed = [server for server in file.servers if server.proxy_port]
+    ports = {server.proxy_port: allocations[server.node].ports[server.client_port] for server in fixed}
+    machines = (*(program.node for program in file.programs), CLIENT, OBSERVER)  # each may need a response over UDP
+    return Aliases(assign_hosts(machines), ports)
+
+
+def _format_hosts(file: ServerFile, hosts: Mapping[str, int]) -> str:
+    """Return the servers' lines of /etc/hosts. As under Docker Compose, a table's name means all of its instances."""
+    lines = []
+    for server in file.servers:
+        names = [name for name in dict.fromkeys((server.name, server.group)) if name not in ("localhost", _HOSTNAME)]
+        if names and server.node in hosts:
+            lines.append(f"{IPv4Address(hosts[server.node])} {' '.join(names)}\n")
+    return "".join(lines)
 
 
 def resolve_folder(path: str) -> str:

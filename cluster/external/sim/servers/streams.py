@@ -10,6 +10,7 @@ from contextvars import ContextVar
 from typing import Final
 
 from cluster.commands.targets import CLIENT
+from cluster.external.servers.probes import PROBED_NODE
 from cluster.external.sim.servers.addresses import Address, encode_address, find_source
 from cluster.external.sim.servers.network import Network
 from cluster.external.sim.servers.tcp import WINDOW_BYTES
@@ -47,7 +48,7 @@ class _Transport(asyncio.Transport):
         self._unsent = b""
         self._freed_bytes = 0
         self.connected: asyncio.Future[None] = network.wires.loop.create_future()
-        self._endpoint = network.connect(CALLER.get(), source, destination, self._receive)
+        self._endpoint = network.connect(CALLER.get(), source, destination, self._receive, PROBED_NODE.get())
 
     def _receive(self, kind: bytes, *numbers: int, data: bytes | None = None) -> None:
         if self.connected.cancelled():

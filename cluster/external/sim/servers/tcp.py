@@ -81,6 +81,7 @@ class Endpoint:
         self.timeouts = Timeouts()
         self._peer: Endpoint | None = None
         self._accept: Callable[[], Endpoint | None] | None = None  # until it is connected
+        self._on_refusal: Callable[[Micros], None] | None = None
         self._segments: deque[_Segment] = deque()
         self._is_held = False
         self._has_ended = False
@@ -101,9 +102,10 @@ class Endpoint:
 
     # ---- the socket's calls -----------------------------------------------------------------------------------------
 
-    def connect(self, accept: Callable[[], Endpoint | None]) -> None:
+    def connect(self, accept: Callable[[], Endpoint | None], on_refusal: Callable[[Micros], None]) -> None:
         """Start the handshake. When it arrives, `accept` returns the other end, or None if nothing listens."""
         self._accept = accept
+        self._on_refusal = on_refusal
         self._link.counters.connections += 1
         for link in self._shared_links:
             if link.fault.cut:
@@ -219,6 +221,7 @@ class Endpoint:
 
     def _finish_handshake(self, segment: _Segment) -> None:
         assert self._accept is not None
+        assert self._on_refusal is not None
         try:
             peer = self._peer = None if self._find_rejecting_link() else self._accept()
         except BacklogFull:
@@ -226,6 +229,7 @@ class Endpoint:
             self._segments.appendleft(replace(segment, due_us=self._clock.lab_us + SECOND))
             return
         if peer is None:
+            self._on_refusal(self._clock.lab_us)
             self._fail(errno.ECONNREFUSED)
             return
         peer._peer = self
