@@ -14,7 +14,7 @@ from cluster.external.sim.disk.machine import Machine
 from cluster.external.sim.disk.model import FileOperation
 from cluster.external.sim.runtimes.base import Runtime
 from cluster.external.sim.runtimes.native.settings import OPTIONAL_HOST_FILE
-from cluster.external.sim.runtimes.turns import MISSING_CALL, Report, Turn, Watched
+from cluster.external.sim.runtimes.turns import Report, Turn, Watched
 from cluster.external.sim.setup import Stall
 
 # The shims' form of a report. It may follow a partial line, which the node completes in a later turn.
@@ -137,7 +137,10 @@ class TurnReader:
 
     def _record_missing(self, report: Report) -> None:
         if not report.paths:
-            self.turn.missing[f"{MISSING_CALL}{report.call or report.number}"] = None
+            feature = f"the system call {report.call or report.number}"
+            if feature not in self.turn.missing:
+                self.turn.missing[feature] = None
+                self.turn.missing_calls += (feature,)
         elif OPTIONAL_HOST_FILE.fullmatch(path := report.paths[0].decode(errors="replace")):
             self.turn.optional_files[path] = None
         else:

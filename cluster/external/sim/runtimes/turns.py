@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final, Literal, NamedTuple, Protocol
+from typing import Literal, NamedTuple, Protocol
 
 import msgspec
 
@@ -12,8 +12,6 @@ from cluster.core.types import Micros
 from cluster.external.sim.disk.failed_syncs import SyncResult
 from cluster.external.sim.disk.model import FileOperation, OutsideFile, Target
 from cluster.external.sim.setup import Stall
-
-MISSING_CALL: Final = "the system call "  # starts an entry of `Turn.missing` that is no file
 
 
 class Watched(NamedTuple):
@@ -41,6 +39,7 @@ class Turn(msgspec.Struct, gc=False):
     is_settled: bool = True
     skipped_breakpoint: str = ""  # the location of the process's first one
     missing: dict[str, None] = {}  # the optional system calls and the /proc files that the native runtime does not have
+    missing_calls: tuple[str, ...] = ()  # those of them that are system calls
     optional_files: dict[str, None] = {}  # likewise, the files that most programs do without
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading

@@ -11,7 +11,7 @@ from cluster.core.types import NodeId
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.runtimes.base import USE_OWN
 from cluster.external.sim.runtimes.native.build import explain_memory_limit
-from cluster.external.sim.runtimes.turns import MISSING_CALL, Turn
+from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.servers.network import Network
 from cluster.server_file.model import ServerFile
 from cluster.telemetry.verdict import Verdict
@@ -29,6 +29,7 @@ class Obstacles:
         self._names = {program.node: program.name for program in (*file.servers, *file.setups)}
         self._tried = ""  # the first unsupported call
         self._failed = ""  # the first one about which its program logged an error
+        self._failed_call = ""
         self._reconnecting: NodeId = ""
 
     def record_turn(self, node: NodeId, turn: Turn) -> None:
@@ -38,17 +39,17 @@ class Obstacles:
         if node in self._network.reconnects.loops:
             turn.is_reconnecting = True
             self._reconnecting = self._reconnecting or node
-        for feature in turn.missing:
-            if feature.startswith(MISSING_CALL):
-                text = f"{self._names[node]} tried {feature}, which cannot be simulated"
-                self._tried = self._tried or text
-                if not self._failed and any(map(_COMPLAINT.search, turn.stderr)):
-                    self._failed = f"{text}, and logged an error; {USE_OWN}"
+        for call in turn.missing_calls:
+            text = f"{self._names[node]} tried {call}, which cannot be simulated"
+            self._tried = self._tried or text
+            if not self._failed and any(map(_COMPLAINT.search, turn.stderr)):
+                self._failed = f"{text}, and logged an error; {USE_OWN}"
+                self._failed_call = call
 
     def explain_failed_start(self, error: str) -> str:
         """Return a suffix for the error, or ""."""
         causes = [self._network.routes.describe_shared_port(self._names, is_starting=True)]
-        if MISSING_CALL not in error:
+        if self._failed_call not in error:  # the error of an exit names the calls of its last turn
             causes.append(self._failed)
         if _OUT_OF_MEMORY.search(error):
             causes.append(explain_memory_limit())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import hashlib
 import os
 import re
@@ -111,9 +110,9 @@ def _probe(build: Build) -> Build:
     command, _ = build_launch(build, _PROBE, "probe", {})
     status, output, errors = capture_output(command)
     if '{"type":"exit","number":0}' not in output:  # only a trapped call can report this
-        if f"(errno {errno.ENOMEM})" in errors and (limit := explain_memory_limit()):
-            raise EnvironmentFailed(limit)
-        raise EnvironmentFailed(errors.strip().partition("\n")[0] or f"the native runtime failed with status {status}")
+        reason = errors.strip().partition("\n")[0] or f"the native runtime failed with status {status}"
+        limit = explain_memory_limit()
+        raise EnvironmentFailed(f"{limit}; {reason}" if limit else reason)
     return build
 
 
