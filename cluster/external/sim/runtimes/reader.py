@@ -137,7 +137,10 @@ class TurnReader:
 
     def _record_missing(self, report: Report) -> None:
         if not report.paths:
-            self.turn.missing[f"the system call {report.call or report.number}"] = None
+            feature = f"the system call {report.call or report.number}"
+            if feature not in self.turn.missing:
+                self.turn.missing[feature] = None
+                self.turn.missing_calls += (feature,)
         elif OPTIONAL_HOST_FILE.fullmatch(path := report.paths[0].decode(errors="replace")):
             self.turn.optional_files[path] = None
         else:

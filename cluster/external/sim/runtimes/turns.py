@@ -39,6 +39,7 @@ class Turn(msgspec.Struct, gc=False):
     is_settled: bool = True
     skipped_breakpoint: str = ""  # the location of the process's first one
     missing: dict[str, None] = {}  # the optional system calls and the /proc files that the native runtime does not have
+    missing_calls: tuple[str, ...] = ()  # those of them that are system calls
     optional_files: dict[str, None] = {}  # likewise, the files that most programs do without
     disk_effects: dict[str, None] = {}  # the disk faults that affected a call: "slow", "hang", "fail" or "full"
     temporary_files: tuple[str, ...] = ()  # those from before a restart that a server opened for reading
@@ -46,6 +47,7 @@ class Turn(msgspec.Struct, gc=False):
     has_reports: bool = False  # other than `idle`
     busy_thread: str = ""  # one that was preempted because it loops without waiting
     is_polling: bool = False  # whether the server has kept waking up for nothing; the run sets it
+    is_reconnecting: bool = False  # likewise, whether it has repeated a refused connection without a pause
 
 
 class NodeError(FaultlineError):
