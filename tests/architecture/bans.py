@@ -66,6 +66,7 @@ POLLS = {
     "tests/e2e/fencing_server.py": "a server program, whose sleep is its slow recovery",
     "tests/released/03a7d3d73/slate.py": "a server program, which sleeps in virtual time",
     "tests/released/03a7d3d73/till.py": "an application, whose sleeps pace its requests",
+    "tests/e2e/courier.py": "an application, whose sleep paces its requests",
     "tests/e2e/test_stalled_lab.py": "the sleep is the injected stall",
     "tests/scenarios/run/test_stalled_run.py": "the sleep is the injected stall",
 }

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from typing import Final, Literal
+from enum import StrEnum
+from typing import Final
 
 import msgspec
 
@@ -16,10 +17,22 @@ from cluster.external.application.patterns import Pattern, Write
 from cluster.external.application.points import Point
 from cluster.server_file.model import Server, ServerFile
 
-Column = Literal["request lost", "response lost", "crash", "pause"]
-COLUMNS: Final[tuple[Column, ...]] = ("request lost", "response lost", "crash", "pause")
-_VERBS: Final = {"request lost": "lose-request", "response lost": "lose-response", "crash": "crash", "pause": "pause"}
 
+class Column(StrEnum):
+    """The values are the words in a cell's name."""
+
+    REQUEST_LOST = "request lost"
+    RESPONSE_LOST = "response lost"
+    CRASH = "crash"
+    PAUSE = "pause"
+
+
+_VERBS: Final = {
+    Column.REQUEST_LOST: "lose-request",
+    Column.RESPONSE_LOST: "lose-response",
+    Column.CRASH: "crash",
+    Column.PAUSE: "pause",
+}
 _DOWN_US: Final[Micros] = 500 * MS  # long enough for a few requests to find the program gone
 _TAIL_MIN_US: Final[Micros] = SECOND  # the ending adds two more seconds of work
 # The third occurrence follows a whole round of the application's work, so recovery can be judged, and it is still
@@ -120,8 +133,9 @@ def _sort_rows(cells: list[Cell]) -> list[Cell]:
 
 
 def _rank(cell: Cell) -> tuple[bool, bool, bool]:
-    """Most bugs follow a write, and pauses take the longest."""
-    return cell.column == "pause", not cell.row.may_write, bool(cell.row.caller) and not cell.row.may_write
+    """Run writes, then restarts, then reads. Most bugs follow a write, and pauses take the longest."""
+    is_read = bool(cell.row.caller) and not cell.row.may_write
+    return cell.column is Column.PAUSE, is_read, not cell.row.caller
 
 
 class _Planner:
@@ -180,17 +194,17 @@ class _Planner:
         last = len(steps) - 1
         is_driver = self._servers[unit.source].is_driver
         if row.may_write:  # to its caller, a lost read is the same as its lost response
-            yield self._build_cell(row, "request lost", unit, last, idle)
+            yield self._build_cell(row, Column.REQUEST_LOST, unit, last, idle)
         if unit.is_answered:  # a blocking read may wait for the whole run
-            yield self._build_cell(row, "response lost", unit, last, idle)
+            yield self._build_cell(row, Column.RESPONSE_LOST, unit, last, idle)
         if is_driver:
             return
         if unit.is_answered:
-            yield self._build_cell(row, "crash", unit, last, idle)
-        yield self._build_cell(row, "pause", unit, last, idle)
+            yield self._build_cell(row, Column.CRASH, unit, last, idle)
+        yield self._build_cell(row, Column.PAUSE, unit, last, idle)
         first = next(index for index, step in enumerate(steps) if unit.statements[0] in step)
         if first < last:  # the program then holds its locks, or what it has read grows stale
-            yield self._build_cell(row, "pause", unit, first, idle)
+            yield self._build_cell(row, Column.PAUSE, unit, first, idle)
 
     def _separate_idle(self, units: list[Unit]) -> tuple[list[Unit], list[Unit]]:
         """Return the occurrences that have found work, and the others. If none has found any, all will do."""
@@ -217,7 +231,7 @@ class _Planner:
     def _build_cell(self, row: Row, column: Column, unit: Unit, step_index: int, idle: list[Unit]) -> Cell:
         steps = unit.list_steps()
         request = steps[step_index][-1]
-        known_steps = step_index if column == "request lost" else step_index + 1
+        known_steps = step_index if column is Column.REQUEST_LOST else step_index + 1
         digests = Counter(each.digest_replies(known_steps) for each in idle)
         del digests[unit.digest_replies(known_steps)]
         is_inside = step_index < len(steps) - 1
@@ -232,7 +246,7 @@ class _Planner:
             targets=tuple(node for node, server in self._servers.items() if server.group == row.caller),
             after=pattern.format(),
             at_us=(request.ended_us if unit.is_answered else request.sent_us) - self._baseline.began_us,
-            for_us={"crash": _DOWN_US, "pause": self._pause_us}.get(column, 0),
+            for_us={Column.CRASH: _DOWN_US, Column.PAUSE: self._pause_us}.get(column, 0),
             tail_us=self._tail_us,
         )
         return Cell(row=row, column=column, fault=fault, request=request.id, is_inside=is_inside)
@@ -250,7 +264,7 @@ class _Planner:
         at_us = self._choose_restart_us()
         for server in first_servers.values():
             fault = Fault(verb="crash", targets=(server.node,), at_us=at_us, for_us=_DOWN_US, tail_us=self._tail_us)
-            yield Cell(row=Row(caller="", target=server.name, label="restart"), column="crash", fault=fault)
+            yield Cell(row=Row(caller="", target=server.name, label="restart"), column=Column.CRASH, fault=fault)
 
     def _choose_restart_us(self) -> Micros:
         if not self._work:

@@ -67,8 +67,10 @@ def _run(spec: LabSpec, calm_us: Micros, fault: Fault | None) -> Run:
             if not recording.is_complete:
                 raise EnvironmentFailed("the run's recording is incomplete; check the space for temporary files")
             items = list(recording.events(0, recording.event_count))
-        reason = "" if verdict.kind is Verdict.VIOLATION else verdict.reason.removeprefix("vacuous run: ")
-        return Run(items=items, verdict=verdict.kind, reason=reason, recording=path.read_bytes())
+        run = Run(items=items, verdict=verdict.kind, reason="", recording=path.read_bytes())
+        if verdict.kind is not Verdict.VIOLATION:
+            run.reason = run.records.result.vacuous_reason or verdict.reason
+        return run
 
 
 async def _drive(spec: LabSpec, calm_us: Micros, fault: Fault | None) -> RunVerdict:

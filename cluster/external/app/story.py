@@ -25,7 +25,7 @@ from cluster.causes.own.failure_story.builder import build_failure_story
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.own.failure_story.request_ids import contains_id, find_trail, has_id, list_similar_ids
 from cluster.causes.own.failure_story.request_wording import abridge, describe_fate
-from cluster.external.app.plan import Cell
+from cluster.external.app.plan import Cell, Column
 from cluster.external.app.runs import Run, format_length
 from cluster.external.app.units import Unit, list_units
 from cluster.server_file.model import ServerFile
@@ -283,7 +283,7 @@ class _Teller:
     def _list_rival_writes(self, difference: _Difference) -> Iterator[Line]:
         """During a pause, other programs can change what the victim is about to overwrite."""
         stale = next(iter(_select_writes(difference.shared)), None)
-        if self._cell.column != "pause" or self._id or stale is None:
+        if self._cell.column is not Column.PAUSE or self._id or stale is None:
             return
         rivals = []
         for unit in _select_writes(self._units):
@@ -297,11 +297,12 @@ class _Teller:
         victim = self._name(self._strike.targets[0])
         if not self._cell.row.caller:
             return f"{victim} is killed, and starts again"
-        if self._cell.column == "request lost":
-            return f"the {(self._struck and self._struck.ending) or 'request'} is lost, so it has no effect"
-        if self._cell.column == "response lost":
+        if self._cell.column is Column.REQUEST_LOST:
+            ending = self._struck.ending if self._struck else ""
+            return f"the {ending or 'request'} is lost, so it has no effect"
+        if self._cell.column is Column.RESPONSE_LOST:
             return f"the response is lost, so {victim} cannot know the result"
-        if self._cell.column == "crash":
+        if self._cell.column is Column.CRASH:
             return f"{victim} is killed before it reads the response"
         moment = "after the first statement" if self._cell.is_inside else "before it reads the response"
         return f"{victim} is paused for {format_length(self._cell.fault.for_us)} {moment}"

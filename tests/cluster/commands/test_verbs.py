@@ -67,6 +67,7 @@ def test_table_has_the_documented_verbs() -> None:
         "refuse",
         "stop",
         "action",
+        "lose-request",
         "lose-response",
     }
 

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from rich.cells import cell_len, set_cell_size
 
-from cluster.external.app.plan import COLUMNS, Cell, Column, Row
+from cluster.external.app.plan import Cell, Column, Row
 from cluster.external.app.runs import format_length
 from cluster.external.app.table import Table
 from cluster.text.phrases import format_count, join_words
@@ -22,7 +22,6 @@ UNKNOWN: Final = "?"
 WAITING: Final = "·"
 DRIVER_EXITED: Final = "*"
 
-_COLUMN_CELLS: Final = {"request lost": 7, "response lost": 8, "crash": 5, "pause": 5}
 _ROUTE_CELLS_MAX: Final = 24
 _LABEL_CELLS_MIN: Final = 12
 
@@ -49,7 +48,7 @@ def list_grid_rows(table: Table) -> list[GridRow]:
     for cell in table.cells:
         cells[cell.row, cell.column].append(cell)
     rows = table.plan.rows if table.plan else ()
-    return [GridRow((row,), tuple(choose_mark(table, cells[row, column]) for column in COLUMNS)) for row in rows]
+    return [GridRow((row,), tuple(choose_mark(table, cells[row, column]) for column in Column)) for row in rows]
 
 
 def choose_mark(table: Table, cells: Sequence[Cell]) -> str:
@@ -118,9 +117,9 @@ def _count_rows(grid_rows: Sequence[GridRow], *, is_rest: bool) -> str:
 def _format_rows(table: Table, rows: list[GridRow], width: int, paint: Paint) -> Iterator[str]:
     headings = list_headings(table)
     widths = []
-    for index, column in enumerate(COLUMNS):
+    for index in range(len(headings)):
         texts = [*headings[index], *(each.marks[index] for each in rows)]
-        widths.append(max(_COLUMN_CELLS[column], *map(cell_len, texts)))
+        widths.append(max(map(cell_len, texts)))
     routes = [mask_controls(each.rows[0].route) for each in rows]
     route_cells = min(max(map(cell_len, routes)), _ROUTE_CELLS_MAX)
     room = max(_LABEL_CELLS_MIN, width - 1 - route_cells - sum(widths) - len(widths) - 1)
@@ -161,8 +160,6 @@ def _fit_labels(rows: list[GridRow], room: int) -> list[str]:
 def _shorten_label(label: str, suffix: str, room: int) -> str:
     label = mask_controls(label)
     suffix = mask_controls(suffix)
-    if cell_len(label + suffix) > room:  # the table's name says more than `COMMIT` does
-        label = label.removesuffix("; COMMIT")
     return _cut(_cut(label, max(_LABEL_CELLS_MIN // 2, room - cell_len(suffix))) + suffix, room)
 
 
