@@ -55,7 +55,8 @@ class SimulatedRunner(msgspec.Struct, frozen=True):
     def continue_run(self, run: Run, check: str) -> LateResult | None:
         assert run.outcome is not None
         launcher = self.program.launcher
-        return lateness.continue_run(launcher, run.outcome, check, lateness.QUICK_TURNS_MAX, lambda *_: None)
+        late = lateness.continue_run(launcher, run.outcome, check, lateness.QUICK_TURNS_MAX, lambda *_: None)
+        return late and replace(late, is_budget_spent=False)  # a table has no room for that in every story
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         outcome = run.outcome

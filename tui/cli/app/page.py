@@ -68,7 +68,9 @@ class _TablePage:
         legend = f"{PASSED} passes, {FAILED} breaks a check, {UNKNOWN} has no result, and {WAITING} did not run."
         if drivers := wording.list_exited_drivers(self._table):
             legend += f" With {DRIVER_EXITED}, the fault made {join_words(drivers, 'or')} exit, and it was restarted."
-        yield f'<p class="summary">{self.escape(legend)} A label\'s +2 counts the other statements of its request.</p>'
+        if any(len(cell.row.shapes) > 1 for cell in self._table.cells):
+            legend += f" {wording.STATEMENTS_LEGEND}"
+        yield f'<p class="summary">{self.escape(legend)}</p>'
 
     def _render_mark(self, mark: str) -> str:
         content = mark

@@ -110,6 +110,8 @@ class _Report:
             return
         rows_max = None if has_details else _GRID_ROWS_MAX
         yield from format_grid(table, min(self._style.width, _PIPE_COLUMNS), rows_max, self.paint)
+        if any(len(cell.row.shapes) > 1 for cell in table.cells):
+            yield from (self.paint(line, WAITING) for line in self.wrap(wording.STATEMENTS_LEGEND))
         stories = []
         for failure in table.failures:
             yield ""

@@ -13,7 +13,8 @@ from cluster.telemetry.verdict import ExitCode, RunVerdict
 from cluster.text.phrases import format_count, join_words
 
 MARKS: Final[dict[Mark, str]] = {"same": " ", "fault": "✖", "added": "+", "missing": "−"}
-MARKS_LEGEND: Final = "+ only with the fault   − only without it"
+MARKS_LEGEND: Final = "+ only with the fault, − only without it"
+STATEMENTS_LEGEND: Final = "In a name, +N counts the other statements of a transaction or pipeline."
 
 
 def name_verdict(verdict: RunVerdict) -> str:

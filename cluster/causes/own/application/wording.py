@@ -23,7 +23,11 @@ def build_request_arrow(
     tone: Tone = ""
     warning = ""  # unlike a plain result, it is never left out
     result = ""
-    if request.fate in UNDONE_FATES and (fate := describe_fate(request)):
+    is_lost = request.loss == "request"
+    if is_lost:
+        tone = "network"
+        warning = ", lost"
+    elif request.fate in UNDONE_FATES and (fate := describe_fate(request)):
         tone = "failed"
         warning = f", {fate}"
     elif not request.ended_us:
@@ -40,7 +44,8 @@ def build_request_arrow(
     longer_texts: tuple[str, ...] = (text + warning + result, label + result)
     if request.access == "write" and not has_id(request.result, followed_id):  # its values say more than its result
         longer_texts = (text + warning + result, text + warning, label + result)
-    return Step(at_s, label, name(request.source), name(request.target), tone, longer_texts=longer_texts)
+    ends = (name(request.source), name(request.target))
+    return Step(at_s, label, *ends, tone, is_blocked=is_lost, longer_texts=longer_texts)
 
 
 def build_response_arrow(request: RequestRecord, at_s: float, name: Callable[[str], str], followed_id: str) -> Step:
@@ -60,7 +65,7 @@ def build_response_arrow(request: RequestRecord, at_s: float, name: Callable[[st
         return Step(at_s, f"never read: {result}", sender, receiver, is_blocked=True, is_response=True)
     text = f"lost: {result}" if result else "no response"
     if request.loss == "request":
-        text = "reset: the request was lost"
+        text = "connection reset"
     return Step(at_s, text, sender, receiver, "network", is_blocked=True, is_response=True)
 
 

@@ -66,7 +66,7 @@ def describe_fate(request: RequestRecord) -> str:
     """Say what became of a write, or return "" if its result says that already."""
     if request.fate == "partial":
         return "only partly committed"
-    if request.is_error:
+    if request.is_error or request.loss == "request":
         return ""
     if request.fate == "rolled-back":
         return "rolled back"
