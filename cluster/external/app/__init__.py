@@ -4,7 +4,7 @@
 2. `units` joins its requests into *units*: a transaction, or else the requests that a program has sent at once.
 3. `plan` makes a *row* of each kind of unit, and a *cell* of each fault that can strike it.
 4. `results` runs each cell on its own, and judges it. A cell has one fault, so it needs no shrinking.
-5. `story` explains a failed cell by its differences from the baseline.
+5. `comparison` finds how a failed cell differs from the baseline, and `story` explains the failure by that.
 6. `table` groups the failures, and gives the verdict. `sweep` takes all these steps.
 
 Invariants:
