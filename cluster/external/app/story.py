@@ -139,11 +139,10 @@ class _Teller:
 
     def _choose_missing(self, missing: list[Unit]) -> Unit | None:
         """Return the write that says most: one with the ID, and of the victim's own table if possible."""
+        comparison = self._comparison
         caller = self._cell.row.caller
         writes = select_writes(missing)
-        writes.sort(
-            key=lambda unit: (not self._comparison.has_id(unit), self._comparison.identify(unit).caller != caller)
-        )
+        writes.sort(key=lambda unit: (not comparison.has_id(unit), comparison.identify(unit).caller != caller))
         return next(iter(writes), None)
 
     def _describe_missing(self, unit: Unit, other_count: int) -> str:
