@@ -17,16 +17,24 @@ class DataLoss(msgspec.Struct, frozen=True):
 
 
 class Outage(msgspec.Struct, frozen=True):
-    """A period from one failed request to another without a long pause, or from a probe's failure to its success."""
+    """A period from one failed request to another without a long pause, or from a probe's failure to its success.
+
+    Attributes:
+        slow: How many of the `failed` requests succeeded, but too late. 0 before format 10.
+    """
 
     began_s: float
     ended_s: float
     failed: int
+    slow: int = 0
 
 
-class AddedOutage(Outage, frozen=True):
+class AddedOutage(msgspec.Struct, frozen=True):
     """Errors that began with the responder's `command`. `downtime_s` is the length of an equally bad total outage."""
 
+    began_s: float
+    ended_s: float
+    failed: int
     downtime_s: float
     command: str
 
@@ -123,6 +131,10 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         leftovers: The charged ones come first. None if the drill stopped early, and before format 9.
         sent_by_second, failed_by_second: The number of requests that began in each second, and of those that failed or
             were slow. Empty before format 9.
+        reverted: The incident's changes that were undone. This and the following are empty before format 10.
+        comparison_caveats: What the comparison behind `leftovers` could not establish, such as a listing that failed.
+        alert_peak: The finding of the alert's probe that has the highest figure, if its findings have figures.
+        own_causes: If the causes file extends a shipped drill, the causes that it defines itself.
     """
 
     source: str
@@ -149,6 +161,14 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     leftovers: tuple[Leftover, ...] | None = None
     sent_by_second: tuple[int, ...] = ()
     failed_by_second: tuple[int, ...] = ()
+    reverted: tuple[str, ...] = ()
+    comparison_caveats: tuple[str, ...] = ()
+    alert_peak: str = ""
+    own_causes: tuple[str, ...] = ()
+
+    @property
+    def unscored_changes(self) -> list[str]:
+        return [leftover.text for leftover in self.leftovers or () if not leftover.is_charged]
 
     @property
     def incident_periods(self) -> tuple[Outage, ...]:

@@ -25,7 +25,7 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 9  # the latest version of the file format
+FORMAT = 10  # the latest version of the file format
 _FORMAT_WITHOUT_SERVERS = 5
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"

@@ -32,12 +32,14 @@ from scenarios.spec.causes import RANDOM_CAUSE
 
 INVENTED_ORDERS = "invented_orders"  # the health check that `orders.list` adds
 RUNBOOK_FILE = "RUNBOOK"  # in the trainee's home directory
+FILES_LISTING = "files"  # the listing that `files.include` adds
+SETTINGS_LISTING = "settings.list"
 PRIMARY = "primary"  # in `relevant`, it allows a failover
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
 _BAD_VALUE = re.compile(r"[A-Za-z0-9_.-]{1,60}")
-_SCRIPTS_MAX = 16  # of health checks, and of probes; they run concurrently
+_SCRIPTS_MAX = 16  # of health checks, of probes, and of listings; they run concurrently
 _REPLICATION_DELAY_MAX_S = 10
 _TEXT_KEYS = (
     "diagnosis",
@@ -114,6 +116,16 @@ class SettingsTable(msgspec.Struct, frozen=True, kw_only=True):
     list: str = ""
 
 
+class ListingTable(msgspec.Struct, frozen=True, kw_only=True):
+    script: str
+    after_inject: bool = True
+
+
+class FilesTable(msgspec.Struct, frozen=True, kw_only=True):
+    include: tuple[str, ...] = ()
+    ignore: tuple[str, ...] = ()
+
+
 class FailoverTable(msgspec.Struct, frozen=True, kw_only=True):
     script: str
     replication_delay_s: float = 1.0
@@ -147,6 +159,8 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     shell: ShellTable = ShellTable()
     orders: OrdersTable = OrdersTable()
     settings: SettingsTable = SettingsTable()
+    listing: dict[str, ListingTable] = {}
+    files: FilesTable = FilesTable()
     health: dict[str, HealthCheck] = {}
     failover: FailoverTable | None = None
     alert: dict[str, ProbeAlert] = {}
@@ -264,7 +278,7 @@ def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
 
 
 def _find_check_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
-    for table in ("health", "alert"):
+    for table in ("health", "alert", "listing"):
         if len(getattr(file, table)) > _SCRIPTS_MAX:
             yield table, f"expected at most {_SCRIPTS_MAX} tables"
         for name, entry in getattr(file, table).items():
@@ -273,6 +287,8 @@ def _find_check_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
             yield from _find_empty_values(f"{table}.{name}", entry)
     for name in sorted(file.alert.keys() & BUILT_IN_ALERTS):
         yield "alert", f"the name {name} is built in; choose another"
+    for name in sorted(file.listing.keys() & {FILES_LISTING, SETTINGS_LISTING}):
+        yield "listing", f"the name {name} is built in; choose another"
     if file.failover is not None and not 0 <= file.failover.replication_delay_s <= _REPLICATION_DELAY_MAX_S:
         yield "failover.replication_delay_s", f"expected 0 to {_REPLICATION_DELAY_MAX_S} seconds"
     for name, health in file.health.items():
@@ -338,7 +354,7 @@ def _find_release_errors(releases: Sequence[Release], earlier: Sequence[Release]
 
 def _find_empty_values(key: str, table: msgspec.Struct) -> Iterator[tuple[str, str]]:
     for name, value in msgspec.structs.asdict(table).items():
-        if not value.strip():
+        if isinstance(value, str) and not value.strip():
             yield f"{key}.{name}", "the value is empty"
 
 

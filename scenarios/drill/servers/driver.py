@@ -33,6 +33,7 @@ from scenarios.drill.engine.recovery import first_recovery_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.server_outcome import AddedOutage, Damage, Inspection, Leftover, ServerOutcome, TrialResult
 from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.report.debrief.read_only import is_read_only
 from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.servers import measurements, shells, workspace
 from scenarios.drill.servers.added_impact import Period, find_added_outages
@@ -41,11 +42,12 @@ from scenarios.drill.servers.application import APPLICATION, FAILED_SHARE_MAX, A
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, ServerCause, fill_placeholders
 from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
 from scenarios.drill.servers.command_log import CommandLog
+from scenarios.drill.servers.comparison.recorder import Report, StateRecorder, list_scripts
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.inspection import FailoverTest, find_damage, find_invented_orders
 from scenarios.drill.servers.ledger import Ledger
-from scenarios.drill.servers.leftovers import LeftoverFinder, ServerSettings
+from scenarios.drill.servers.leftovers import LeftoverFinder
 from scenarios.drill.servers.moved_lines import MovedLines
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.operations import Operations, list_infrastructure
@@ -97,6 +99,7 @@ class ServerDriver:
         self._inspection: Inspection | None = None
         self._trial: TrialResult | None = None
         self._leftovers: tuple[Leftover, ...] | None = None
+        self._comparison = Report()
         self._detail_candidates = list_detail_candidates(drill)
         self.changes: tuple[Change, ...] = ()
         self.final_step = ""
@@ -154,21 +157,20 @@ class ServerDriver:
         self._commands = CommandLog(folder, self._journal, self._application.request_audit, self._passwords)
         self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
         self._observer.watch(self._application, self._journal.now_s)
-        self._server_settings = ServerSettings(file.settings.list, self._run_cause_script, run_dir)
+        self._recorder = StateRecorder(file, self._run_cause_script, run_dir, self._passwords)
 
     async def _prove_health(self) -> None:
         file = self._drill.file
         checks = {f"health.{name}": health for name, health in file.health.items()}
         checks |= {f"alert.{name}": HealthCheck(problem="", check=alert.probe) for name, alert in file.alert.items()}
-        if file.settings.list:
-            checks["settings.list"] = HealthCheck(problem="", check=file.settings.list)
+        checks |= {key: HealthCheck(problem="", check=script) for key, script in list_scripts(file).items()}
         for damage in await find_damage(checks, self._run_cause_script):
             raise EnvironmentFailed(f"{damage.check} fails before the incident: {damage.evidence}")
 
     async def _prepare(self) -> None:
         if self._drill.cause.prepare:
             await self._run_hidden("prepare", self._drill.cause.prepare)
-        await self._server_settings.excuse()
+        await self._recorder.record_start()
         self._run_in_background(self._application.run(random.Random(self._drill.seed)))
         self._run_in_background(self._run_queued_commands())
         requests = self._observer.requests
@@ -254,8 +256,13 @@ class ServerDriver:
         has_stalled = any(ended_s - began_s >= FAILOVER_STALL_MIN_S for began_s, ended_s in self._host_stalls)
         was_disturbed = has_stalled or any(remark.kind == "inject" for remark in self._journal.remarks)
         found = self._leftover_finder.find(self._operations.wiped, was_disturbed=was_disturbed)
-        found += await self._server_settings.find_changed(partial(mask_credentials, passwords=self._passwords))
+        self._comparison = await self._recorder.compare()
+        found[:0] = [Leftover("server", text) for text in self._comparison.changes]
         return tuple(sorted(found, key=lambda leftover: not leftover.is_charged))
+
+    def _has_trainee_acted(self) -> bool:
+        self._commands.poll()
+        return any(each.can_change_servers and not is_read_only(each.action.argument) for each in self._journal.actions)
 
     def _report_step(self, text: str) -> None:
         self.final_step = text
@@ -327,6 +334,10 @@ class ServerDriver:
             inspection=self._inspection,
             trial=self._trial,
             leftovers=self._leftovers,
+            reverted=self._comparison.reverted,
+            comparison_caveats=self._comparison.caveats,
+            alert_peak=measurements.find_alert_peak(cause.alert, self._observations.values()),
+            own_causes=self._drill.own_causes,
             sent_by_second=sent,
             failed_by_second=failed,
             alert=cause.alert,
@@ -389,7 +400,7 @@ class ServerDriver:
         await self._run_hidden("inject", self._drill.cause.inject)
         self._leftover_finder.excuse_changes()
         self._operations.wiped.clear()
-        self._run_in_background(self._server_settings.excuse())
+        self._run_in_background(self._recorder.record_injection(self._has_trainee_acted))
         self._injection_s = began_s, self._journal.now_s()
         if loses_writes_s := self._drill.cause.loses_writes_s:
             self._ledger.doomed_s = began_s - loses_writes_s, self._injection_s[1]
@@ -579,6 +590,7 @@ class ServerDriver:
 
     async def run_command(self, command: str) -> shells.ScriptResult:
         """Run a command as the trainee, and show its output."""
+        await self._recorder.wait_until_idle()
         index = self._commands.begin(command, self._journal.now_s())
         result = await shells.run_script(self._lab.session.run_dir, command)
         self._commands.end(index, result.exit_code)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 # In these tables, an entry such as `[cause.NAME]` or `vary.NAME` replaces the shipped one of that name as a whole.
-_TABLES_OF_ENTRIES = ("roles", "vary", "param", "health", "alert")
+_TABLES_OF_ENTRIES = ("roles", "vary", "param", "health", "alert", "listing")
 
 
 def extend_document(shipped: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
@@ -17,6 +17,8 @@ def extend_document(shipped: Mapping[str, Any], own: Mapping[str, Any]) -> dict[
     for key in ("other_diagnoses", "other_changes", "releases"):
         document[key] = [*shipped.get(key, []), *own.get(key, [])]
     document["orders"] = shipped.get("orders", {}) | own.get("orders", {})
+    files = (shipped["files"], own.get("files", {}))
+    document["files"] = {key: [path for each in files for path in each.get(key, [])] for key in ("include", "ignore")}
     shell = document["shell"] = dict(shipped["shell"])
     for key, value in own.get("shell", {}).items():
         shell[key] = f"{shell[key]}{value}" if key == "help" else shell.get(key, {}) | value

@@ -1,26 +1,18 @@
-"""Finds what the trainee has left changed, and which of those changes were needless.
+"""Finds what the trainee has left changed in the application and the servers' roles, and which changes were needless.
 
 Invariant: only a cause with a `relevant` list can charge, and only for a release, an app setting or the primary.
 """
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Callable, Collection, Iterator
-from pathlib import Path
+from collections.abc import Collection, Iterator
 
 from cluster.session.commander import LabCommander
 from cluster.telemetry.roster import find_running_leader
-from cluster.text.escaping import escape_line
 from cluster.text.phrases import join_words
 from scenarios.drill.engine.server_outcome import Leftover
 from scenarios.drill.servers.causes_file import PRIMARY
 from scenarios.drill.servers.deployment import SETTINGS, Deployment
-from scenarios.drill.servers.inspection import ScriptRunner
-
-_LIST_TIMEOUT_S = 10.0
-_SERVER_SETTINGS_MAX = 6  # a rebuilt server can differ in dozens
-_LINE_CHARS_MAX = 120
 
 
 class LeftoverFinder:
@@ -92,31 +84,3 @@ class LeftoverFinder:
         view = self._lab.view
         assert view.lab is not None
         return {server.name for server in view.lab.servers if view.nodes[server.node].process == "down"}
-
-
-class ServerSettings:
-    """Runs `settings.list`, whose lines describe the servers' settings. Text after a tab is compared, but not shown."""
-
-    def __init__(self, script: str, run: ScriptRunner, folder: Path) -> None:
-        self._script = script
-        self._run = run
-        self._path = folder / "server-settings"  # a script's result has only the end of its output
-        self._excused: set[str] = set()
-
-    async def excuse(self) -> None:
-        """Accept the present settings as not the trainee's."""
-        self._excused.update(await self._list())
-
-    async def find_changed(self, mask: Callable[[str], str]) -> list[Leftover]:
-        lines = [line for line in await self._list() if line not in self._excused] if self._excused else []
-        texts = [escape_line(mask(line.partition("\t")[0])[:_LINE_CHARS_MAX]) for line in dict.fromkeys(lines)]
-        if len(texts) > _SERVER_SETTINGS_MAX:
-            texts[_SERVER_SETTINGS_MAX - 1 :] = [f"{len(texts) - _SERVER_SETTINGS_MAX + 1} more server settings differ"]
-        return [Leftover("server", text) for text in texts]
-
-    async def _list(self) -> list[str]:
-        if not self._script:
-            return []
-        self._path.write_text("", encoding="utf-8")
-        await self._run(f"exec >{shlex.quote(str(self._path))}; {self._script}", _LIST_TIMEOUT_S)
-        return [line for line in self._path.read_text(encoding="utf-8", errors="replace").splitlines() if line.strip()]

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from cluster.external.servers.matching import search
 from cluster.text.escaping import escape_line
@@ -18,15 +19,27 @@ from scenarios.drill.trainee.observations import BatchObservation
 ALERT_LOG = "alerts"
 CHANGE_LOG = "changes"
 OUTAGE_GAP_S = 3.0  # an outage has ended after this long without a failure
+_FIGURE = re.compile(r"\b\d+(?:\.\d+)?\b")
 
 
 def find_outages(requests: Sequence[Request]) -> tuple[Outage, ...]:
-    spans: list[list[float]] = []
-    for at_s in sorted(round(request.answered_s, 3) for request in requests if request.has_failed):
-        if not spans or at_s - spans[-1][-1] > OUTAGE_GAP_S:
-            spans.append([])
-        spans[-1].append(at_s)
-    return tuple(Outage(span[0], span[-1], len(span)) for span in spans)
+    outages: list[Outage] = []
+    for at_s, is_slow in sorted((round(each.answered_s, 3), each.is_slow) for each in requests if each.has_failed):
+        is_new = not outages or at_s - outages[-1].ended_s > OUTAGE_GAP_S
+        outage = Outage(at_s, at_s, 0) if is_new else outages.pop()
+        outages.append(Outage(outage.began_s, at_s, outage.failed + 1, outage.slow + is_slow))
+    return tuple(outages)
+
+
+def find_alert_peak(alert: str, observations: Iterable[BatchObservation]) -> str:
+    """Return the probe's finding with the highest figure, among those that are worded like its first one.
+
+    A page quotes an early finding, such as 3 duplicate orders, and says nothing about the 135 that follow.
+    """
+    texts = (line.text for observation in observations for line in observation.lines if line.process == ALERT_LOG)
+    findings = [text.removeprefix(f"{alert}: ") for text in texts if text.startswith(f"{alert}: ")]
+    alike = [text for text in findings if _FIGURE.split(text) == _FIGURE.split(findings[0]) and _FIGURE.search(text)]
+    return max(alike, key=lambda text: [float(figure) for figure in _FIGURE.findall(text)], default="")
 
 
 def count_by_second(requests: Sequence[Request]) -> tuple[tuple[int, ...], tuple[int, ...]]:

@@ -1,0 +1,35 @@
+# The functions that a listing can call: . listers.sh THIS_DIRECTORY PYTHON
+# docs/guides/server-causes.md describes them.
+# shellcheck shell=bash
+
+_listers=$1 _python=$2
+
+_list_store() { "$_python" -IS "$_listers/store_lister.py" "$@"; }
+list_redis_keys() { _list_store redis_keys "$@"; }         # PORT [IGNORED_KEYS]
+list_redis_settings() { _list_store redis_settings "$@"; } # PORT SERVER
+list_etcd_keys() { _list_store etcd_keys "$@"; }           # PORT [IGNORED_KEYS]
+list_etcd_members() { _list_store etcd_members "$@"; }     # PORT
+list_etcd_users() { _list_store etcd_users "$@"; }         # PORT
+
+# Takes the options of psql, which must connect as a superuser. The settings keep the session out of the server's log,
+# and make its output independent of the trainee's settings.
+list_postgres() {
+    local options='-c log_min_messages=panic -c log_statement=none -c log_min_duration_statement=-1'
+    options+=' -c lock_timeout=4s -c statement_timeout=10s -c search_path=public -c row_security=off'
+    options+=' -c TimeZone=UTC -c DateStyle=ISO -c jit=off -c default_transaction_isolation=read\ committed'
+    PGOPTIONS=$options PGAPPNAME=monitoring PGCONNECT_TIMEOUT=4 \
+        psql -XAtqw -F $'\t' -v ON_ERROR_STOP=1 -v VERBOSITY=terse "$@" <"$_listers/postgres.sql"
+}
+
+# Lists the lines `NAME = VALUE`, `NAME: VALUE` and `NAME VALUE` of a file, as parts of that file.
+list_config() {
+    [ -r "$1" ] || { echo "cannot read $1" >&2; return 1; }
+    awk '{ gsub(/\t/, " "); sub(/^ +/, "") }
+        /^(#|$)/ { next }
+        {
+            name = $0; sub(/[ =:].*/, "", name)
+            value = substr($0, length(name) + 1); sub(/^ *[=:]? */, "", value)
+            shown = value; sub(/ +#.*/, "", shown)
+            print FILENAME ", " name "\t" shown "\t" value
+        }' "$1"
+}

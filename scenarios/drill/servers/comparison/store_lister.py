@@ -1,0 +1,178 @@
+"""Lists the state of Redis or etcd on 127.0.0.1: python -IS store_lister.py LISTER ARGUMENT... (see `listers.sh`)
+
+It speaks their protocols itself and imports only the standard library, so that it starts quickly and can tell binary
+values apart. No request of it writes or needs a quorum, except for those of `etcd_users`.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import http.client
+import json
+import os
+import re
+import socket
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+Line = tuple[str, str, str]  # the name, the value and the hidden part
+
+_TIMEOUT_S = 5.0
+_ORDER = re.compile(r"order-\d+(-\d+)?")  # the ledger covers these
+_SCAN_COUNT = "20000"
+# A failover changes `replicaof`. The others are second names of settings.
+_OMITTED_SETTING = re.compile(r"replicaof|.*(slave|ziplist).*|lua-time-limit")
+
+
+class Refused(Exception):
+    """The server responded with an error."""
+
+
+def _hash(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()
+
+
+def _decode(data: bytes) -> str:
+    return data.decode(errors="backslashreplace")
+
+
+def group_keys(keys: Iterable[tuple[str, bytes, bool]], suffix: str = "") -> Iterator[Line]:
+    """Group the keys, each with its value and whether it expires, so that no ID in a key's name is shown.
+
+    `session:4f9a:cart` is in `session:*`, `/feeds/catalog/17` in `/feeds/catalog/*`, and `job-17` in `job-*`.
+    """
+    groups: dict[str, list[tuple[str, str, bool]]] = {}
+    for key, value, expires in keys:
+        prefix = re.match(r"[^:/\d]*:|[^:\d]*/|\D*(?=\d)", key)
+        groups.setdefault(f"{prefix[0]}*" if prefix else key, []).append((key, _hash(value), expires))
+    for name, members in sorted(groups.items()):
+        text = f"{len(members)} key{'' if len(members) == 1 else 's'}"
+        if expiring := sum(expires for _, _, expires in members):
+            text += f", {expiring} expiring"
+        yield f"keys {name}{suffix}", text, _hash(repr(sorted(members)).encode())
+
+
+class Redis:
+    def __init__(self, port: str) -> None:
+        self._socket = socket.create_connection(("127.0.0.1", int(port)), _TIMEOUT_S)
+        self._replies = self._socket.makefile("rb")
+        if password := os.environ.get("REDISCLI_AUTH"):
+            self.call("AUTH", password)
+
+    def call(self, *words: str | bytes) -> Any:
+        return self.call_all([words])[0]
+
+    def call_all(self, commands: Sequence[Sequence[str | bytes]]) -> list[Any]:
+        """Pipeline the commands, because a blocked server can take a second for each round trip."""
+        request = bytearray()
+        for words in commands:
+            request += b"*%d\r\n" % len(words)
+            for word in words:
+                data = word.encode() if isinstance(word, str) else word
+                request += b"$%d\r\n%s\r\n" % (len(data), data)
+        self._socket.sendall(request)
+        return [self._read() for _ in commands]
+
+    def _read(self) -> Any:
+        line = self._replies.readline()
+        kind, text = line[:1], line[1:-2]
+        if kind in (b"-", b""):
+            raise Refused(_decode(text) or "the connection was closed")
+        if kind == b"*":
+            return [self._read() for _ in range(int(text))]
+        if kind == b"$":
+            return None if text == b"-1" else self._replies.read(int(text) + 2)[:-2]
+        return text
+
+    def scan(self) -> set[bytes]:
+        cursor, keys = self.call("SCAN", "0", "COUNT", _SCAN_COUNT)
+        while cursor != b"0":
+            cursor, more = self.call("SCAN", cursor, "COUNT", _SCAN_COUNT)
+            keys += more
+        return set(keys)
+
+
+def list_redis_keys(port: str, ignored: str = "") -> Iterator[Line]:
+    redis = Redis(port)
+    for database in re.findall(r"^db(\d+):", _decode(redis.call("INFO", "keyspace")), re.MULTILINE):
+        redis.call("SELECT", database)
+        names = [key for key in redis.scan() if database != "0" or not _ORDER.fullmatch(_decode(key))]
+        names = [key for key in names if not re.fullmatch(ignored, _decode(key))]
+        replies = redis.call_all([(command, key) for key in names for command in ("DUMP", "TTL")])
+        keys = zip(names, replies[::2], replies[1::2], strict=True)
+        found = [(_decode(key), value, ttl != b"-1") for key, value, ttl in keys if value is not None]
+        yield from group_keys(found, "" if database == "0" else f" in database {database}")
+
+
+def list_redis_settings(port: str, server: str) -> Iterator[Line]:
+    settings, users = Redis(port).call_all([("CONFIG", "GET", "*"), ("ACL", "LIST")])
+    for name, value in sorted(zip(map(_decode, settings[::2]), map(_decode, settings[1::2]), strict=True)):
+        if not _OMITTED_SETTING.fullmatch(name):
+            yield f"{server} setting {name}", value, ""
+    for user in users:
+        _, name, *rules = _decode(user).split()
+        hashes = [rule for rule in rules if rule.startswith("#")]
+        # A restart can reorder the rules, and add this one.
+        shown = sorted(rule for rule in rules if rule not in hashes and rule != "sanitize-payload")
+        yield f"{server} user {name}", " ".join(shown), " ".join(sorted(hashes))
+
+
+def _call_etcd(port: str, path: str, **request: object) -> Any:
+    connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=_TIMEOUT_S)
+    connection.request("POST", f"/v3/{path}", json.dumps(request))
+    response = connection.getresponse()
+    if response.status != http.HTTPStatus.OK:
+        message = re.search(r'"message":\s*"([^"]*)', _decode(response.read()))
+        raise Refused(message[1] if message else response.reason)
+    return json.load(response)
+
+
+def list_etcd_keys(port: str, ignored: str = "") -> Iterator[Line]:
+    everything = base64.b64encode(b"\0").decode()
+    keys = []
+    for entry in _call_etcd(port, "kv/range", key=everything, range_end=everything, serializable=True).get("kvs", ()):
+        name = _decode(base64.b64decode(entry["key"]))
+        if not _ORDER.fullmatch(name) and not re.fullmatch(ignored, name):
+            keys.append((name, entry.get("value", "").encode(), "lease" in entry))
+    yield from group_keys(keys)
+
+
+def list_etcd_members(port: str) -> Iterator[Line]:
+    for member in _call_etcd(port, "cluster/member/list")["members"]:
+        role = "learner" if member.get("isLearner") else "voter"
+        yield f"member {member.get('name', 'that never started')}", f"{role} at {' '.join(member['peerURLs'])}", ""
+
+
+def list_etcd_users(port: str) -> Iterator[Line]:
+    for user in _call_etcd(port, "auth/user/list").get("users", ()):
+        roles = _call_etcd(port, "auth/user/get", name=user).get("roles", ())
+        yield f"etcd user {user}", f"roles: {' '.join(roles) or 'none'}", ""
+    for role in _call_etcd(port, "auth/role/list").get("roles", ()):
+        permissions = _call_etcd(port, "auth/role/get", role=role).get("perm", ())
+        yield f"etcd role {role}", f"permissions: {len(permissions)}", json.dumps(permissions)
+
+
+def _escape(text: str) -> str:
+    return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in text)
+
+
+def main(lister: str, *arguments: str) -> None:
+    """Print all lines or none, so that a listing can try one server after another."""
+    listers: dict[str, Any] = {
+        "redis_keys": list_redis_keys,
+        "redis_settings": list_redis_settings,
+        "etcd_keys": list_etcd_keys,
+        "etcd_members": list_etcd_members,
+        "etcd_users": list_etcd_users,
+    }
+    try:
+        lines = list(listers[lister](*arguments))
+    except (OSError, Refused, http.client.HTTPException) as error:
+        sys.exit(f"port {arguments[0]}: {getattr(error, 'strerror', None) or error}")
+    sys.stdout.buffer.writelines("\t".join(map(_escape, line)).encode() + b"\n" for line in lines)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
