@@ -46,6 +46,8 @@ def _list_causes(system: str, drills: Sequence[SavedDrill]) -> list[str]:
     if system in SYSTEMS:
         _, causes_path = find_files(system)
         return list(read_causes_file(causes_path, seed=0).cause)
+    if (outcome := drills[-1].log.servers) is not None and outcome.own_causes:  # the others are only wrong diagnoses
+        return list(outcome.own_causes)
     spec = drills[-1].spec  # the user's file may have moved since
     return [] if spec is None else [each.id for each in spec.drill.diagnoses if not each.id.startswith("other-")]
 
