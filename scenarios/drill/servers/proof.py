@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from itertools import count
 
 from cluster.core.errors import EnvironmentFailed, FaultlineError, innermost_error
@@ -13,12 +14,14 @@ from cluster.text.phrases import format_count
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.plan import Batch
+from scenarios.drill.engine.server_outcome import TrialResult
 from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
 from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.causes_file import INVENTED_ORDERS
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.measurements import ALERT_LOG
+from scenarios.drill.servers.trial import HOST_OVERLOADED
 
 BATCH_S = 4.0
 UNREPAIRED_BATCHES = 3
@@ -26,24 +29,50 @@ RECOVERY_BATCHES_MAX = 15
 _NOT_FOUND = 127  # the exit code of an unknown command
 
 
-async def prove_cause(drill: ServerDrill, listener: Listener, *, uses_wrong_repair: bool = False) -> tuple[bool, str]:
-    """Run a cause with each repair, on a new cluster. Return whether they behaved as the file says, and how."""
+class _HostOverloaded(EnvironmentFailed):
+    """The run shows nothing about the causes file."""
+
+
+async def prove_cause(
+    drill: ServerDrill, listener: Listener, *, uses_wrong_repair: bool = False
+) -> tuple[bool | None, str]:
+    """Run a cause with each repair, on a new cluster. Return whether they behaved as the file says, and how.
+
+    The first value is None if an overloaded host left a run without a result.
+    """
     if uses_wrong_repair:
         return await _run_proof(drill, listener, "wrong_repair")
-    is_proven, text = True, ""
+    is_proven: bool | None = True
+    text = ""
     for key in ("trial", "repair", "other_repair"):
         if is_proven and (key == "repair" or getattr(drill.cause, key)):
             is_proven, text = await _run_proof(drill, listener, key)
     return is_proven, text
 
 
-async def _run_proof(drill: ServerDrill, listener: Listener, key: str) -> tuple[bool, str]:
+async def _run_proof(drill: ServerDrill, listener: Listener, key: str) -> tuple[bool | None, str]:
+    is_proven: bool | None
     try:
         proof = _Proof(drill, listener)
         is_proven, text = await (proof.run_without_repair() if key == "trial" else proof.run(key))
     except* FaultlineError as errors:
-        is_proven, text = False, str(innermost_error(errors))
+        error = innermost_error(errors)
+        is_proven = None if isinstance(error, _HostOverloaded) else False
+        text = str(error)
     return is_proven, mask_sentence(text, drill.list_passwords())
+
+
+def _require_result(trial: TrialResult) -> None:
+    if trial.verdict == "unknown":  # this proves no repair right or wrong
+        error = _HostOverloaded if trial.finding == HOST_OVERLOADED else EnvironmentFailed
+        raise error(describe_trial(trial))
+
+
+def _require_idle_host(batches: Sequence[BatchResult], subject: str) -> None:
+    """Raise `_HostOverloaded` if stalls of the host alone explain why some of `batches` are not clean."""
+    failed = [batch for batch in batches if not batch.clean]
+    if failed and all(batch.host_overloaded for batch in failed):
+        raise _HostOverloaded(f"{subject} had no result: {HOST_OVERLOADED}")
 
 
 class _Proof:
@@ -59,6 +88,7 @@ class _Proof:
             await self._prove_incident()
             self._driver.finish()
             trial = await self._driver.run_trial(is_repaired=False)
+        _require_result(trial)
         return trial.verdict == "failed", f"trial must fail without a repair; {describe_trial(trial)}"
 
     async def run(self, key: str) -> tuple[bool, str]:
@@ -102,6 +132,7 @@ class _Proof:
             if (await self._run_batch(is_affected=False)).clean:
                 break
         else:
+            _require_idle_host(self._journal.batches, "the run before the injection")
             raise EnvironmentFailed(f"requests fail before the injection: {self._last_error()}")
         for _ in range(1 + UNREPAIRED_BATCHES):
             if (await self._run_batch()).clean:
@@ -150,11 +181,12 @@ class _Proof:
         if outcome.lost_by_trainee:
             return f"the audit missed {format_count(outcome.lost_by_trainee, 'acknowledged write')}"
         if not self._journal.recovered:
+            _require_idle_host(self._journal.batches[-UNREPAIRED_BATCHES:], "the repair")
             return f"the service did not recover: {self._last_error()}"
         if outcome.unverified:
             return f"the audit could not read {format_count(outcome.unverified, 'acknowledged write')}"
-        if outcome.trial is not None and outcome.trial.verdict == "unknown":  # this proves no repair wrong either
-            raise EnvironmentFailed(describe_trial(outcome.trial))
+        if outcome.trial is not None:
+            _require_result(outcome.trial)
         if outcome.trial is not None and outcome.trial.verdict == "failed":
             return f"the trial fails: {describe_trial(outcome.trial)}"
         if not outcome.is_cause_gone:

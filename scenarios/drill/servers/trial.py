@@ -20,6 +20,7 @@ from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 
 RECOVERY_TIMEOUT_S = 30.0  # a few retries with the longest backoff take 20 s, and are no storm
 HEALTHY_S = 5.0
+HOST_OVERLOADED = "the host was overloaded"
 # Of the usual 50. A host that sends fewer would relieve an overloaded server, and so hide the cause.
 _HEALTHY_REQUESTS_MIN = 40
 _POLL_INTERVAL_S = 0.25
@@ -50,7 +51,7 @@ async def run_trial(trial: Trial, application: Application, run: ScriptRunner, *
     failed = sum(request.has_failed for request in recent)
     has_sent_too_few = bool(recent) and _meets_objective(recent)
     if load.were_timers_delayed(1.0) or load.was_cpu_busy() or has_sent_too_few:
-        return TrialResult(trigger=trigger, verdict="unknown", finding="the host was overloaded")
+        return TrialResult(trigger=trigger, verdict="unknown", finding=HOST_OVERLOADED)
     share = failed / len(recent) if recent else 1.0
     finding = f"{share:.0%} of requests still failed or were slow {RECOVERY_TIMEOUT_S:g} s later"
     return TrialResult(trigger=trigger, verdict="failed", finding=finding)

@@ -10,12 +10,14 @@ import click
 
 from cluster.core.errors import UsageError
 from cluster.text.phrases import format_count
-from tui.cli.exits import GOOD, USAGE
+from tui.cli.exits import GOOD, UNKNOWN, USAGE
 from tui.cli.incident.options import JSON_OPTION, complete_incident, print_progress, print_result
 from tui.cli.wrapping import wrap_report
 
 if TYPE_CHECKING:
     from scenarios.validation import Validation
+
+_GLYPHS = {True: "✓", False: "✗", None: "?"}
 
 
 @click.command("validate")
@@ -33,7 +35,8 @@ def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, as_jso
     FILE is a server drill's NAME.causes.toml. Each cause runs on real servers, for about a minute per repair, to prove
     that it pages, and that each repair leaves a healthy cluster. A cause that this machine cannot run is skipped.
 
-    Exit codes: 0 valid, 2 invalid, 4 a program is missing, or the requested cause cannot run here.
+    Exit codes: 0 valid, 2 invalid, 3 no result because the host was overloaded, 4 a program is missing, or the
+    requested cause cannot run here.
     """
     from scenarios.validation import validate_incidents
 
@@ -60,22 +63,29 @@ def _prove_causes(path: str, cause: str, seed: int, *, wrong_repairs: bool, as_j
     from scenarios.drill.servers.proof import prove_cause
 
     causes = []
+    verdicts: list[bool | None] = []
+    lines = []
     first = load_server_drill(path, seed, cause)
     skipped = {} if cause else {name: why for name, why in first.unavailable.items() if name in first.drawn_causes}
     for name in [cause] if cause else [name for name in first.drawn_causes if name not in skipped]:
         drill = load_server_drill(path, seed, name)
-        is_valid, text = True, "it has no wrong_repair"
+        is_valid: bool | None = True
+        text = "it has no wrong_repair"
         if drill.cause.wrong_repair or not wrong_repairs:
             print_progress(f"running {drill.cause_name}")
             listener = print_progress if cause else lambda text: None
             is_valid, text = asyncio.run(prove_cause(drill, listener, uses_wrong_repair=wrong_repairs))
-        causes.append({"name": drill.cause_name, "valid": is_valid, "result": text})
-    are_valid = all(entry["valid"] for entry in causes)
-    lines = [mask_controls(f"{'✓' if entry['valid'] else '✗'} {entry['name']}: {entry['result']}") for entry in causes]
+        is_conclusive = is_valid is not None
+        causes.append({"name": drill.cause_name, "valid": bool(is_valid), "conclusive": is_conclusive, "result": text})
+        verdicts.append(is_valid)
+        advice = "" if is_conclusive else "; run it again when the machine is idle"
+        lines.append(mask_controls(f"{_GLYPHS[is_valid]} {drill.cause_name}: {text}{advice}"))
     lines += [f"- {name}: skipped, because it cannot run here: {reason}" for name, reason in skipped.items()]
-    result = {"valid": are_valid, "causes": causes, "skipped": skipped}
+    result = {"valid": all(verdicts), "causes": causes, "skipped": skipped}
     print_result(result, lambda: wrap_report("\n".join(lines)), as_json=as_json)
-    return GOOD if are_valid else USAGE
+    if False in verdicts:
+        return USAGE
+    return UNKNOWN if None in verdicts else GOOD
 
 
 def _find_directories(text: str) -> list[Path]:
