@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import islice
 
+from scenarios.drill.report.debrief.repairs import find_suspects
 from scenarios.drill.report.review_model import Step
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import Reason
@@ -42,8 +43,6 @@ _ADVICE = {
     "Find out where the acknowledged writes are before you delete or replace anything": (Reason.DATA_LOSS,),
 }
 ADVICE_BY_REASON = {reason: text for text, reasons in _ADVICE.items() for reason in reasons}
-# A cap or a halving deducts only what other mistakes have left, so its points understate it.
-_GRAVEST_REASONS = (Reason.DATA_LOSS, Reason.CLUSTER_DAMAGED, Reason.CAUSE_REMAINS)
 
 
 def choose_advice(saved: SavedDrill) -> str:
@@ -53,9 +52,26 @@ def choose_advice(saved: SavedDrill) -> str:
     points = defaultdict[str, float](float)
     for deduction in saved.score.deductions:
         points[ADVICE_BY_REASON[deduction.code]] += deduction.points
-    gravest = [ADVICE_BY_REASON[reason] for reason in _GRAVEST_REASONS if ADVICE_BY_REASON[reason] in points]
-    text = gravest[0] if gravest else max(points, key=points.__getitem__, default="")
-    return text and f"{text} (−{round(points[text], 1):g})."
+    gravest = _find_gravest_mistake(saved)
+    text = ADVICE_BY_REASON[gravest] if gravest else max(points, key=points.__getitem__, default="")
+    cost = f" (−{round(points[text], 1):g})" if points[text] else ""
+    return text and f"{text}{cost}."
+
+
+def _find_gravest_mistake(saved: SavedDrill) -> Reason | None:
+    """Look at the outcome, because a cap deducts only what other mistakes have left, which may be nothing."""
+    outcome = saved.log.servers
+    if outcome is None:
+        return None
+    # Orders that the incident deleted count as lost too, if the trainee has not restored them.
+    has_deleted = any(find_suspects(saved.log, loss) for loss in outcome.losses if not loss.is_from_cause)
+    if has_deleted or (outcome.lost_by_trainee and saved.score.recovered):
+        return Reason.DATA_LOSS
+    if not saved.score.recovered:  # an unrepaired incident fails the checks by itself
+        return None
+    if outcome.is_damaged:
+        return Reason.CLUSTER_DAMAGED
+    return Reason.CAUSE_REMAINS if outcome.is_cause_gone is False else None
 
 
 def list_questions(saved: SavedDrill, spec: IncidentSpec, steps: Sequence[Step]) -> tuple[str, ...]:
@@ -66,6 +82,9 @@ def list_questions(saved: SavedDrill, spec: IncidentSpec, steps: Sequence[Step])
 def _generate_questions(saved: SavedDrill, spec: IncidentSpec, steps: Sequence[Step]) -> Iterator[str]:
     score = saved.score
     helped = [number for number, step in enumerate(steps, 1) if step.sequel.tone == "good"]
+    outcome = saved.log.servers
+    if outcome is not None and outcome.unscored_changes:
+        yield "Would we approve each change that is left, and who would undo the others?"
     if score.diagnosis and not score.is_diagnosis_correct:
         yield "What suggested the wrong cause, and what rules it out?"
     elif helped and helped[0] > 1:

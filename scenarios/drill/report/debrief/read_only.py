@@ -14,15 +14,21 @@ _SEPARATORS = {";", "&&", "||", "|"}
 _READERS = {
     *("cat", "less", "more", "head", "tail", "grep", "ls", "cd", "pwd", "wc", "uniq", "cut", "diff", "stat", "du"),
     *("df", "ps", "date", "echo", "sleep", "clear", "man", "help", "status", "logs", "primary", "port", "connect"),
+    *("paste", "tr", "which", "whoami", "true"),
+    # The console's commands, which change no server.
+    *("ack", "severity", "update", "answer", "pin", "unpin", "diagnose", "detail", "note", "hint", "resolve"),
 }
 _READING_ARGUMENTS = {
     "app": re.compile(r"(status|settings|config|releases|get|help|--help)( .*)?|"),
     "firewall": re.compile(r"(list)?"),
     "volume": re.compile(r"(list)?"),
+    "on": re.compile(r"\S+ connect( .*)?"),
+    "openssl": re.compile(r"verify .*"),
     "patronictl": re.compile(r"(list|show-config|history|topology|--help)( .*)?"),
     "etcdctl": re.compile(r"(-h \S+ )?(endpoint \w+|member list|alarm list|get|--help)( .*)?"),
     "redis-cli": re.compile(
-        r"(-h \S+ )?((info|ping|role|get|dbsize|config get|slowlog get|client list|sentinel masters?)( .*)?)?",
+        r"(-h \S+ )?((info|ping|role|get|ttl|strlen|keys|scan|--scan|dbsize|config get|slowlog get|client list"
+        r"|sentinel (masters?|replicas|ckquorum|get-master-addr-by-name))( .*)?)?",
         re.IGNORECASE,
     ),
 }
@@ -31,7 +37,7 @@ _SQL_READ = re.compile(
 )
 # A SELECT can change things through a function, as pg_promote() and setval() do. These functions do not.
 _SQL_HARMLESS_CALL = re.compile(
-    r"\b(count|min|max|sum|now|left|age|in|where|and|or|from|using|current_setting|pg_is_in_recovery|pg_blocking_pids"
+    r"\b(count|min|max|sum|array_agg|now|left|age|in|where|and|or|from|using|current_setting|pg_is_in_recovery|pg_blocking_pids"
     r"|pg_size_pretty|pg_wal_lsn_diff|pg_current_wal_lsn|pg_is_wal_replay_paused)\s*\(",
     re.IGNORECASE,
 )
@@ -64,6 +70,8 @@ def _is_reader(words: list[str], typed: str, *, is_fed: bool) -> bool:
     program, *arguments = words
     if program in _READERS:
         return True
+    if program == "sort":
+        return not any(re.match(r"-[a-zA-Z]*o|--o", word) for word in arguments)  # it can write a file
     if is_fed:  # a client would execute its input
         return False
     if program == "psql":

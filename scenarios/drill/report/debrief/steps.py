@@ -15,7 +15,7 @@ from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.server_outcome import Outage
 from scenarios.drill.report.debrief.observed_effects import ChangeGroup, group_changes
 from scenarios.drill.report.debrief.read_only import is_read_only
-from scenarios.drill.report.debrief.repairs import list_commands
+from scenarios.drill.report.debrief.repairs import find_suspects, list_commands
 from scenarios.drill.report.review_model import Statement, Step, Tone
 from scenarios.drill.scoring.impact_units import ImpactMeter, format_duration
 from scenarios.drill.trainee.actions import Verb
@@ -28,7 +28,10 @@ _RELAPSE_S = 5.0  # a busy host slows requests down for a few seconds at times, 
 _FAILURES_MIN = 3  # fewer are a hiccup of the host
 _WINDOW_S = 10  # the share of failures is compared over this long, which is 100 requests
 _SPIKE_S = 2  # a restart fails all requests for about this long
+_EFFECT_DELAY_MAX_S = 15.0  # a server can need a timeout of 10 s to react to a command; later is probably unrelated
+_NO_CHANGE = "no change: "
 _SHARE_STEP = 0.2  # smaller differences are within the noise of a steady incident
+_HEALTHY = Statement("the service stayed healthy")
 
 
 class _Spell(NamedTuple):
@@ -37,7 +40,18 @@ class _Spell(NamedTuple):
     began_s: float
     ended_s: float
     failed: int
+    slow: int
     quiet_s: float = _QUIET_S
+
+    @property
+    def noun(self) -> str:
+        return "slow requests" if self.slow == self.failed else "failures"
+
+    def describe_count(self) -> str:
+        requests = format_count(self.failed, "request")
+        if not self.slow:
+            return f"{requests} failed"
+        return f"{requests} were slow" if self.slow == self.failed else f"{requests} failed or were slow"
 
 
 def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
@@ -50,9 +64,26 @@ def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
     since_s = 0.0
     for burst, until_s in zip(bursts, ends_s, strict=False):
         done_s = max(map(_find_end_s, burst))
-        steps.append(_build_step(burst, _Aftermath(log, since_s, burst[0].at_s, done_s, until_s).describe()))
+        sequel = _Aftermath(log, since_s, burst[0].at_s, done_s, until_s).describe()
+        steps.append(_build_step(burst, _describe_losses(log, burst, sequel) or sequel))
         since_s = done_s
     return tuple(steps)
+
+
+def _describe_losses(log: DrillLog, burst: Sequence[ActionRecord], sequel: Statement) -> Statement | None:
+    """Put lost writes first, since no request may fail when they disappear. Return None if the step lost none."""
+    assert log.servers is not None
+    lost = 0
+    is_shared = False  # with another step, during which the writes can also have disappeared
+    for loss in log.servers.losses:
+        suspects = [record for record in find_suspects(log, loss) if not is_read_only(record.action.argument)]
+        if not loss.is_from_cause and any(record in burst for record in suspects):
+            lost += loss.count
+            is_shared |= any(record not in burst for record in suspects)
+    if not lost:
+        return None
+    text = f"{format_count(lost, 'acknowledged write')} lost{', in this step or another' if is_shared else ''}"
+    return Statement(text if sequel == _HEALTHY else f"{text}; {sequel.text.removeprefix(_NO_CHANGE)}", "bad")
 
 
 def _build_step(records: Sequence[ActionRecord], sequel: Statement) -> Step:
@@ -76,14 +107,14 @@ def _compare_batches(group: ChangeGroup, meter: ImpactMeter) -> Statement:
     after = meter.describe_batch(group.batch_after)
     if group.batch_after.clean:
         is_change = group.batch_before is None or not group.batch_before.clean
-        return Statement("the service recovered", "good") if is_change else Statement("the service stayed healthy")
+        return Statement("the service recovered", "good") if is_change else _HEALTHY
     if group.batch_before is None:
         return Statement(after)
     if group.batch_before.clean:
         return Statement(f"the impact returned: {after}", "bad")
     before = meter.describe_batch(group.batch_before)
     if before == after:
-        return Statement(f"no change: still {after}")
+        return Statement(f"{_NO_CHANGE}still {after}")
     tones: dict[bool | None, Tone] = {True: "warn", False: "bad", None: "text"}
     return Statement(f"{before} → {after}", tones[group.effect.helped])
 
@@ -106,9 +137,11 @@ def _merge_outages(outages: Sequence[Outage]) -> list[_Spell]:
     for outage in (each for each in outages if each.failed >= _FAILURES_MIN):
         if spells and (pause_s := outage.began_s - spells[-1].ended_s) < _BURST_GAP_S:
             last = spells.pop()
-            spells.append(_Spell(last.began_s, outage.ended_s, last.failed + outage.failed, max(last.quiet_s, pause_s)))
+            failed = last.failed + outage.failed
+            slow = last.slow + outage.slow
+            spells.append(_Spell(last.began_s, outage.ended_s, failed, slow, max(last.quiet_s, pause_s)))
         else:
-            spells.append(_Spell(outage.began_s, outage.ended_s, outage.failed))
+            spells.append(_Spell(outage.began_s, outage.ended_s, outage.failed, outage.slow))
     return spells
 
 
@@ -132,10 +165,16 @@ class _Aftermath:
         failures = self._describe_failures()
         alert = self._describe_alert()
         if alert is None:
-            return failures or Statement("the service stayed healthy")
+            return failures or _HEALTHY
         if failures is None:
             return alert
-        return Statement(f"{alert.text}; {failures.text}", "bad" if failures.tone == "bad" else alert.tone)
+        text = "; ".join(each.text.removeprefix(_NO_CHANGE) for each in (alert, failures))
+        if alert.text.startswith(_NO_CHANGE) and failures.text.startswith(_NO_CHANGE):
+            return Statement(f"{_NO_CHANGE}{text}")
+        if failures.tone == "bad":
+            return Statement(text, "bad")
+        is_partial_success = alert.tone == "text" and failures.tone != "text"
+        return Statement(text, "warn" if is_partial_success else alert.tone)
 
     def _describe_alert(self) -> Statement | None:
         # A probe's period ends with its first success, so the step that ends it comes before that.
@@ -145,7 +184,7 @@ class _Aftermath:
         if periods[0].began_s > self._began_s:
             return Statement("the alert fired", "bad")
         if periods[0].ended_s >= min(self._until_s, self._last_quiet_s):
-            return Statement("no change: the alert kept firing")
+            return Statement(f"{_NO_CHANGE}the alert kept firing")
         cleared = f"the alert cleared {self._format_delay(periods[0].ended_s)}"
         if periods[1:] and periods[1].began_s < self._until_s:
             return Statement(f"{cleared}, but fired again", "warn")
@@ -162,14 +201,18 @@ class _Aftermath:
         if first.began_s >= self._began_s:
             start = self._format_delay(first.began_s)
             if not has_ended or later:
-                return Statement(f"failures began {start}", "bad")
+                return Statement(f"{first.noun} began {start}", "bad")
+            if first.began_s - self._done_s > _EFFECT_DELAY_MAX_S:
+                healthy = format_duration(first.began_s - self._done_s)
+                return Statement(f"no impact for {healthy}; later, {first.describe_count()}")
             length = format_duration(ceil(first.ended_s - first.began_s))
-            return Statement(f"{format_count(first.failed, 'request')} failed {start}, over {length}", "bad")
+            is_only_slow = first.slow == first.failed  # a busy host has that effect too
+            return Statement(f"{first.describe_count()} {start}, over {length}", "text" if is_only_slow else "bad")
         if not has_ended:
             return self._compare_shares(first)
-        stopped = f"failures stopped {self._format_delay(first.ended_s)}"
+        stopped = f"{first.noun} stopped {self._format_delay(first.ended_s)}"
         if extra := self._describe_extra_downtime(first):
-            stopped = f"{extra}, and then failures stopped"
+            stopped = f"{extra}, and then {first.noun} stopped"
         if later:
             return Statement(f"{stopped}, but only for {format_duration(later[0].began_s - first.ended_s)}", "warn")
         return Statement(stopped, "good")
@@ -178,9 +221,9 @@ class _Aftermath:
         before = self._measure(max(self._since_s, outage.began_s, self._began_s - _WINDOW_S), self._began_s)
         after = self._measure(max(self._done_s, self._until_s - _WINDOW_S), self._until_s)
         if before is None or after is None:
-            return Statement("requests kept failing")
+            return Statement("requests stayed slow" if outage.slow == outage.failed else "requests kept failing")
         if abs(after - before) >= _SHARE_STEP:
-            text = f"failures {'rose' if after > before else 'fell'} from {before:.0%} to {after:.0%}"
+            text = f"{outage.noun} {'rose' if after > before else 'fell'} from {before:.0%} to {after:.0%}"
             return Statement(text, "bad" if after > before else "warn")
         if extra := self._describe_extra_downtime(outage):
             return Statement(f"{extra}, then {after:.0%} affected again", "bad")
@@ -188,8 +231,8 @@ class _Aftermath:
         peak = max((self._measure(second, second + _SPIKE_S) or 0.0 for second in seconds), default=0.0)
         is_steady = outage.quiet_s == _QUIET_S  # an incident that comes in bursts has peaks of its own
         if is_steady and peak - max(before, after) >= 2 * _SHARE_STEP:  # doubled, because a short window is noisier
-            return Statement(f"failures peaked at {peak:.0%}, then {after:.0%} again", "bad")
-        return Statement(f"no change: {after:.0%} still affected")
+            return Statement(f"{outage.noun} peaked at {peak:.0%}, then {after:.0%} again", "bad")
+        return Statement(f"{_NO_CHANGE}{after:.0%} still affected")
 
     def _describe_extra_downtime(self, outage: _Spell) -> str:
         """Describe the failures that the incident alone would not have caused, or return "" for less than a second."""
