@@ -9,6 +9,8 @@ from typing import Literal
 
 import msgspec
 
+from cluster.text.phrases import format_count
+
 Tone = Literal["good", "bad", "warn", "text"]
 
 
@@ -41,7 +43,8 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
         chart_scale: What a full bar of `chart` stands for, such as "100%".
         alert_periods: When a probe's alert fired. Such an incident may fail no request.
         read_count: The number of commands that only read, and are therefore not among the `steps`.
-        findings: The state at the end: what is damaged, and what is left changed.
+        findings: The state at the end: what is damaged, and which changes cost points.
+        unscored_changes: What else a server drill has left changed. No rule judges these, so the team should.
         advice: The one thing to do better.
     """
 
@@ -59,3 +62,9 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
     findings: tuple[Statement, ...]
     advice: str
     questions: tuple[str, ...]
+    unscored_changes: tuple[str, ...] = ()
+
+    @property
+    def unscored_note(self) -> str:
+        """The caveat that belongs beside the score, such as "4 changes not scored", or ""."""
+        return f"{format_count(len(self.unscored_changes), 'change')} not scored" if self.unscored_changes else ""

@@ -42,6 +42,7 @@ from scenarios.drill.report.debrief.score_breakdown import (
 from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.results import find_spec, spec_for_reports
+from scenarios.drill.report.review_model import Review
 from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import Assessment
@@ -68,17 +69,19 @@ def format_drill_report(drill: SavedDrill, history: Sequence[SavedDrill] = ()) -
         *list_repair_facts(drill.log),
         *(("skipped", line) for line in drill.log.skipped_script_lines),
     ]
+    review = build_review(drill, spec)
+    headline = _wrap(", ".join(filter(None, (_format_headline(drill), review.unscored_note))))
     explanations = (describe_key_signal(spec), " ".join(spec.drill.lesson.split()))
     paragraphs = [
-        [_wrap(_format_headline(drill)), *_format_score_lines(drill, spec)],
-        [_wrap(f"  {label:<10}  {text}") for label, text in _list_review_fields(drill, spec)],
+        [headline, *_format_score_lines(drill, spec)],
+        [_wrap(f"  {label:<10}  {text}") for label, text in _list_review_fields(drill, review)],
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
         *(wrap_words(mask_controls(text), output_width()) for text in explanations if text),
     ]
     if len(attempts := list_attempts(drill, history)) > 1:
         paragraphs.append([f"  {mask_controls(line)}" for line in format_attempts(attempts, output_width() - 2)])
     if sys.stdout.isatty():  # the first line scrolls off a small terminal
-        paragraphs.append([_wrap(_format_headline(drill))])
+        paragraphs.append([headline])
     return "\n\n".join("\n".join(lines) for lines in paragraphs)
 
 
@@ -109,8 +112,7 @@ def _format_score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
         yield _wrap(f"  Not comparable with other scores: {caveat}.")
 
 
-def _list_review_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
-    review = build_review(drill, spec)
+def _list_review_fields(drill: SavedDrill, review: Review) -> Iterator[tuple[str, str]]:
     if drill.log.servers is not None:  # `_list_change_fields` has the steps of other drills
         for number, step in enumerate(review.steps, 1):
             yield f"step {number}", f"at {step.at_s:.0f} s: {'; '.join(step.actions)} → {step.sequel.text}"

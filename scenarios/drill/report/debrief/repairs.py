@@ -92,13 +92,27 @@ def _describe_added_outage(outage: AddedOutage) -> str:
 def list_final_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
     """Yield a label and a text for each result of the final checks."""
     assert log.servers is not None
+    if peak := describe_alert_peak(log.servers):
+        yield "alert", peak
     for outage in _list_notable_outages(log.servers):
         yield "outage", _describe_added_outage(outage)
     yield "data", describe_data(log)
     yield "cause", describe_cause(log.servers)
     for leftover in log.servers.leftovers or ():
-        yield "needless" if leftover.is_charged else "changed", leftover.text
+        if leftover.is_charged:
+            yield "needless", leftover.text
     yield from _list_inspection_findings(log.servers)
+
+
+def list_lasting_changes(outcome: ServerOutcome) -> Iterator[tuple[str, str]]:
+    """Yield a label and a text for each result of comparing the servers before and after, none of which is scored."""
+    yield from (("changed", text) for text in outcome.unscored_changes)
+    yield from (("reverted", text) for text in outcome.reverted)
+    yield from (("caveat", text) for text in outcome.comparison_caveats)
+
+
+def describe_alert_peak(outcome: ServerOutcome) -> str:
+    return outcome.alert_peak and f"{outcome.alert} at its peak: {outcome.alert_peak}"
 
 
 def _list_inspection_findings(outcome: ServerOutcome) -> Iterator[tuple[str, str]]:
@@ -145,6 +159,7 @@ def list_repair_facts(log: DrillLog) -> Iterator[tuple[str, str]]:
     if log.servers is None:
         return
     yield from list_final_findings(log)
+    yield from list_lasting_changes(log.servers)
     for label, lines in (
         ("you ran", [record.description for record in list_commands(log)] or ["no commands"]),
         ("reference", [f"$ {command}" for command in log.servers.repair]),

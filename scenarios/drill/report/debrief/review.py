@@ -48,6 +48,7 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
         findings=tuple(_list_left_settings(saved) if outcome is None else _list_server_findings(log, outcome)),
         advice=choose_advice(saved),
         questions=list_questions(saved, spec, steps),
+        unscored_changes=() if outcome is None else tuple(outcome.unscored_changes),
     )
 
 
@@ -82,7 +83,8 @@ def _describe_impact(log: DrillLog, meter: ImpactMeter) -> str:
     impacted = list_unclean_batches(log)
     if log.servers is not None:
         failed = meter.count(impacted) or meter.count(log.valid_affected_batches)
-        return meter.format(failed) if failed else "no request failed"
+        requests = meter.format(failed) if failed else "no request failed"
+        return f"{log.servers.alert_peak} at the peak; {requests}" if log.servers.alert_peak else requests
     if not impacted:
         return meter.describe_clean(log.valid_affected_batches)
     if meter.count(impacted):
@@ -127,9 +129,8 @@ def _list_server_findings(log: DrillLog, outcome: ServerOutcome) -> Iterator[Sta
     yield from (Statement(each.text, "bad") for each in outcome.leftovers or () if each.is_charged)
     if trial is not None and trial.verdict == "passed":
         yield Statement(f"trial: {repairs.describe_trial(trial)}", "good")
-    if free := [each.text for each in outcome.leftovers or () if not each.is_charged]:
-        yield Statement(f"still in place, at no cost: {'; '.join(free)}")
-    if outcome.leftovers == ():
+    yield from (Statement(text, "warn") for text in outcome.comparison_caveats)
+    if outcome.leftovers == () and not outcome.comparison_caveats:
         yield Statement("no needless change was found", "good")
 
 

@@ -17,7 +17,12 @@ from scenarios.drill.report.debrief.change_notes import annotate_change
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis, format_accepted_details, last_note
 from scenarios.drill.report.debrief.observed_effects import group_changes
 from scenarios.drill.report.debrief.releases import ReleaseRole, format_release, list_release_events
-from scenarios.drill.report.debrief.repairs import list_commands, list_final_findings
+from scenarios.drill.report.debrief.repairs import (
+    describe_alert_peak,
+    list_commands,
+    list_final_findings,
+    list_lasting_changes,
+)
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.report.debrief.timeline import (
     describe_plan,
@@ -54,12 +59,13 @@ def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
         "Timeline": _timeline_section,
         "Evidence": _evidence_section,
         "What was tried": _changes_section if drill.log.servers is None else _commands_section,
+        "Left changed": _lasting_changes_section,
         "Action items": _action_items_section,
         "Lessons learned": _lessons_section,
         "Drill score": _score_section,
     }
     if not drill.log.valid_affected_batches:  # nothing was observed that the other sections could describe
-        sections = {"Summary": _summary_section, "Participants": _participants_section, "Timeline": _timeline_section}
+        sections = {title: sections[title] for title in ("Summary", "Participants", "Timeline", "Left changed")}
     return _render_document("Post-mortem", facts, sections)
 
 
@@ -149,7 +155,9 @@ def _summary_section(facts: IncidentFacts) -> Iterator[str]:
         cause = as_sentence(f"Root cause: {facts.log.plan.root_cause}")
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
     if facts.log.servers is not None:
-        findings = (f"{capitalize(label)}: {text}" for label, text in list_final_findings(facts.log))
+        findings = [f"{capitalize(label)}: {text}" for label, text in list_final_findings(facts.log)]
+        if changes := facts.log.servers.unscored_changes:
+            findings.append(f"Not scored: {format_count(len(changes), 'lasting change')}, listed under “Left changed”")
         yield _format_bullets(map(escape_markdown, findings))
     if note := last_note(facts.log):
         yield escape_markdown(
@@ -229,6 +237,8 @@ def _impact_section(facts: IncidentFacts) -> Iterator[str]:
             items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
         items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
+    if facts.log.servers is not None and (peak := describe_alert_peak(facts.log.servers)):
+        items.append(peak)
     if tolerated := facts.clean_batches_with_impact:
         items.append(f"Not counted: {format_batches(tolerated)} {facts.meter.describe_clean(tolerated)}")
     if facts.host_limited_batches:
@@ -462,6 +472,16 @@ def _commands_section(facts: IncidentFacts) -> Iterator[str]:
         yield escape_markdown(servers.why_wrong)
 
 
+def _lasting_changes_section(facts: IncidentFacts) -> Iterator[str]:
+    servers = facts.log.servers
+    if servers is None or not (entries := list(list_lasting_changes(servers))):
+        return
+    yield "These differences between the start and the end are not scored. Review whether each change should stay."
+    yield _format_bullets(escape_markdown(f"{capitalize(label)}: {text}") for label, text in entries)
+    if servers.reverted:
+        yield "A reverted item is again as it was before the incident."
+
+
 # ---- follow-up
 
 
@@ -488,6 +508,8 @@ def _score_section(facts: IncidentFacts) -> Iterator[str]:
         return
     caveat = explain_incomparability(facts.drill)
     total = f"{score.total} of 100 under scoring rules {facts.log.rules_version}."
+    if facts.log.servers is not None and (changes := facts.log.servers.unscored_changes):
+        total += f" It does not judge {format_count(len(changes), 'lasting change')}."
     if facts.log.is_team_effort:
         total += " The score is for the whole team."
     yield escape_markdown(f"{total} {as_sentence(f'Not comparable with other scores: {caveat}')}" if caveat else total)

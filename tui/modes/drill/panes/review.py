@@ -27,7 +27,7 @@ class _Layout(NamedTuple):
     chart_height: int
     lines: int
     steps: int
-    findings: int
+    findings: int  # and as many unscored changes
     questions: int
     has_gaps: bool = False
     has_lesson: bool = False  # besides the advice
@@ -40,8 +40,9 @@ _LAYOUTS = (
     _Layout(3, 3, 30, 30, 3),
     _Layout(2, 3, 30, 30, 2),
     _Layout(2, 2, 30, 30, 2),
+    *(_Layout(height, 1, 30, findings, 2) for findings in (30, 9, 7) for height in (2, 1)),
     *(_Layout(height, 1, steps, 5, 2) for steps in (30, 9, 7, 6, 5) for height in (2, 1)),
-    *(_Layout(1, 1, count + 1, count, 2) for count in (4, 3, 2)),
+    *(_Layout(1, 1, count + 1, count, 2) for count in (4, 3, 2, 1)),
 )
 
 
@@ -78,6 +79,7 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
         _render_chart(review, width, layout.chart_height, ascii=ascii),
         _render_steps(review, layout, width),
         _render_findings(review, layout, width),
+        _render_changes(review, layout, width),
         [(("─" * width, "frame"),), *takeaway] if layout.chart_height > 1 else takeaway,
     ]
     gap: list[Row] = [()] if layout.has_gaps else []
@@ -198,4 +200,16 @@ def _render_findings(review: Review, layout: _Layout, width: int) -> list[Row]:
     lines = [render_rule((("AT THE END", "heading"),), width, caption)]
     for each in review.findings[: layout.findings]:
         lines += wrap_to_rows(each.text, width - 1, each.tone, f" {TONE_GLYPHS[each.tone]} ", each.tone, layout.lines)
+    return [clip(line, width) for line in lines]
+
+
+def _render_changes(review: Review, layout: _Layout, width: int) -> list[Row]:
+    if not review.unscored_changes:
+        return []
+    hidden = len(review.unscored_changes) - layout.findings
+    more: Row = ((f"; {hidden} more: ", "dim"), ("tab", "key")) if hidden > 0 else ()
+    captions = [((text, "dim"), *more) for text in ("not scored, so review each one", "not scored")]
+    lines = [render_rule((("LEFT CHANGED", "heading"),), width, *captions)]
+    for text in review.unscored_changes[: layout.findings]:
+        lines += wrap_to_rows(text, width - 1, "text", f" {TONE_GLYPHS['text']} ", "text", layout.lines)
     return [clip(line, width) for line in lines]

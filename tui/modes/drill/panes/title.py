@@ -16,6 +16,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, dropping parts from the right if they do not fit."""
     spans: list[Span] = [(" ╱╱ ", "accent"), ("faultline", "title")]
     right: Span = (f"{format_minutes(view.now_s)} ", "text")
+    if view.debrief is not None and view.debrief.review.unscored_note:
+        right = ("", "")  # 80 columns have no room for both
     for part in _list_title_fields(view):
         if width_of([*spans, *part, right]) + 4 > width:
             break
@@ -32,6 +34,7 @@ def _list_title_fields(view: DrillView) -> list[list[Span]]:
             [("DEBRIEF", "badge")],
             [(debrief.slug, "title")],
             [(score, "title")],
+            *([[(note, "warn")]] if (note := debrief.review.unscored_note) else []),
             [(f"seed {debrief.seed}", "dim")],
             [(f"level {view.level}", "dim")],
             *([[(f"cause {debrief.cause}", "dim")]] if debrief.cause else []),
