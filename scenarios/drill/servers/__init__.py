@@ -5,7 +5,8 @@
 - An *audit* reads every acknowledged order, to find the ones that were lost.
 - *Damage* is a failed health check: a weakness that the service's requests do not show, such as a missing replica.
 - A *trial* repeats the incident's trigger after the drill, to see whether the repair holds.
-- A *leftover* is a change that is still in place at the end. A needless one costs points.
+- A *leftover* is a change that is still in place at the end. A needless one costs points. The package
+  `comparison` finds those in the servers' data, settings and files.
 - A *probe* is a script behind an alert, for an incident in which no request fails.
 - The *operations* are the shell's commands that control the servers, such as `status` and `restart`.
 """

@@ -29,9 +29,22 @@ _FAILURES_MIN = 3  # fewer are a hiccup of the host
 _WINDOW_S = 10  # the share of failures is compared over this long, which is 100 requests
 _SPIKE_S = 2  # a restart fails all requests for about this long
 _EFFECT_DELAY_MAX_S = 15.0  # a server can need a timeout of 10 s to react to a command; later is probably unrelated
-_NO_CHANGE = "no change: "
 _SHARE_STEP = 0.2  # smaller differences are within the noise of a steady incident
-_HEALTHY = Statement("the service stayed healthy")
+
+
+class _Sequel(NamedTuple):
+    """What followed a step. It begins with "no change" only if every part of it `is_unchanged`."""
+
+    text: str
+    tone: Tone = "text"
+    is_unchanged: bool = False
+
+    @property
+    def statement(self) -> Statement:
+        return Statement(f"no change: {self.text}" if self.is_unchanged else self.text, self.tone)
+
+
+_HEALTHY = _Sequel("the service stayed healthy")
 
 
 class _Spell(NamedTuple):
@@ -65,13 +78,13 @@ def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
     for burst, until_s in zip(bursts, ends_s, strict=False):
         done_s = max(map(_find_end_s, burst))
         sequel = _Aftermath(log, since_s, burst[0].at_s, done_s, until_s).describe()
-        steps.append(_build_step(burst, _describe_losses(log, burst, sequel) or sequel))
+        steps.append(_build_step(burst, _add_losses(log, burst, sequel).statement))
         since_s = done_s
     return tuple(steps)
 
 
-def _describe_losses(log: DrillLog, burst: Sequence[ActionRecord], sequel: Statement) -> Statement | None:
-    """Put lost writes first, since no request may fail when they disappear. Return None if the step lost none."""
+def _add_losses(log: DrillLog, burst: Sequence[ActionRecord], sequel: _Sequel) -> _Sequel:
+    """Put lost writes first, since no request may fail when they disappear."""
     assert log.servers is not None
     lost = 0
     is_shared = False  # with another step, during which the writes can also have disappeared
@@ -81,9 +94,9 @@ def _describe_losses(log: DrillLog, burst: Sequence[ActionRecord], sequel: State
             lost += loss.count
             is_shared |= any(record not in burst for record in suspects)
     if not lost:
-        return None
+        return sequel
     text = f"{format_count(lost, 'acknowledged write')} lost{', in this step or another' if is_shared else ''}"
-    return Statement(text if sequel == _HEALTHY else f"{text}; {sequel.text.removeprefix(_NO_CHANGE)}", "bad")
+    return _Sequel(text if sequel == _HEALTHY else f"{text}; {sequel.text}", "bad")
 
 
 def _build_step(records: Sequence[ActionRecord], sequel: Statement) -> Step:
@@ -107,14 +120,14 @@ def _compare_batches(group: ChangeGroup, meter: ImpactMeter) -> Statement:
     after = meter.describe_batch(group.batch_after)
     if group.batch_after.clean:
         is_change = group.batch_before is None or not group.batch_before.clean
-        return Statement("the service recovered", "good") if is_change else _HEALTHY
+        return Statement("the service recovered", "good") if is_change else _HEALTHY.statement
     if group.batch_before is None:
         return Statement(after)
     if group.batch_before.clean:
         return Statement(f"the impact returned: {after}", "bad")
     before = meter.describe_batch(group.batch_before)
     if before == after:
-        return Statement(f"{_NO_CHANGE}still {after}")
+        return Statement(f"no change: still {after}")
     tones: dict[bool | None, Tone] = {True: "warn", False: "bad", None: "text"}
     return Statement(f"{before} → {after}", tones[group.effect.helped])
 
@@ -159,38 +172,37 @@ class _Aftermath:
         self._last_quiet_s = max((batch.began_s for batch in log.batches if not batch.truth.alert), default=0.0)
         self._outages = _merge_outages(log.servers.outages)
 
-    def describe(self) -> Statement:
+    def describe(self) -> _Sequel:
         if self._until_s - self._done_s < _QUIET_S:
-            return Statement("unknown: the drill ended")
+            return _Sequel("unknown: the drill ended")
         failures = self._describe_failures()
         alert = self._describe_alert()
         if alert is None:
             return failures or _HEALTHY
         if failures is None:
             return alert
-        text = "; ".join(each.text.removeprefix(_NO_CHANGE) for each in (alert, failures))
-        if alert.text.startswith(_NO_CHANGE) and failures.text.startswith(_NO_CHANGE):
-            return Statement(f"{_NO_CHANGE}{text}")
+        text = f"{alert.text}; {failures.text}"
         if failures.tone == "bad":
-            return Statement(text, "bad")
-        is_partial_success = alert.tone == "text" and failures.tone != "text"
-        return Statement(text, "warn" if is_partial_success else alert.tone)
+            return _Sequel(text, "bad")
+        if alert.is_unchanged and failures.tone != "text":  # the step helped, but not enough
+            return _Sequel(text, "warn")
+        return _Sequel(text, alert.tone, is_unchanged=alert.is_unchanged and failures.is_unchanged)
 
-    def _describe_alert(self) -> Statement | None:
+    def _describe_alert(self) -> _Sequel | None:
         # A probe's period ends with its first success, so the step that ends it comes before that.
         periods = [each for each in self._outcome.alert_periods if each.ended_s >= self._began_s]
         if not periods or periods[0].began_s >= self._until_s:
             return None
         if periods[0].began_s > self._began_s:
-            return Statement("the alert fired", "bad")
+            return _Sequel("the alert fired", "bad")
         if periods[0].ended_s >= min(self._until_s, self._last_quiet_s):
-            return Statement(f"{_NO_CHANGE}the alert kept firing")
+            return _Sequel("the alert kept firing", is_unchanged=True)
         cleared = f"the alert cleared {self._format_delay(periods[0].ended_s)}"
         if periods[1:] and periods[1].began_s < self._until_s:
-            return Statement(f"{cleared}, but fired again", "warn")
-        return Statement(cleared, "good")
+            return _Sequel(f"{cleared}, but fired again", "warn")
+        return _Sequel(cleared, "good")
 
-    def _describe_failures(self) -> Statement | None:
+    def _describe_failures(self) -> _Sequel | None:
         outages = [each for each in self._outages if each.ended_s >= self._began_s - each.quiet_s]
         outages = [each for each in outages if each.began_s < self._until_s]
         if not outages:
@@ -201,38 +213,38 @@ class _Aftermath:
         if first.began_s >= self._began_s:
             start = self._format_delay(first.began_s)
             if not has_ended or later:
-                return Statement(f"{first.noun} began {start}", "bad")
+                return _Sequel(f"{first.noun} began {start}", "bad")
             if first.began_s - self._done_s > _EFFECT_DELAY_MAX_S:
                 healthy = format_duration(first.began_s - self._done_s)
-                return Statement(f"no impact for {healthy}; later, {first.describe_count()}")
+                return _Sequel(f"no impact for {healthy}; later, {first.describe_count()}")
             length = format_duration(ceil(first.ended_s - first.began_s))
             is_only_slow = first.slow == first.failed  # a busy host has that effect too
-            return Statement(f"{first.describe_count()} {start}, over {length}", "text" if is_only_slow else "bad")
+            return _Sequel(f"{first.describe_count()} {start}, over {length}", "text" if is_only_slow else "bad")
         if not has_ended:
             return self._compare_shares(first)
         stopped = f"{first.noun} stopped {self._format_delay(first.ended_s)}"
         if extra := self._describe_extra_downtime(first):
             stopped = f"{extra}, and then {first.noun} stopped"
         if later:
-            return Statement(f"{stopped}, but only for {format_duration(later[0].began_s - first.ended_s)}", "warn")
-        return Statement(stopped, "good")
+            return _Sequel(f"{stopped}, but only for {format_duration(later[0].began_s - first.ended_s)}", "warn")
+        return _Sequel(stopped, "good")
 
-    def _compare_shares(self, outage: _Spell) -> Statement:
+    def _compare_shares(self, outage: _Spell) -> _Sequel:
         before = self._measure(max(self._since_s, outage.began_s, self._began_s - _WINDOW_S), self._began_s)
         after = self._measure(max(self._done_s, self._until_s - _WINDOW_S), self._until_s)
         if before is None or after is None:
-            return Statement("requests stayed slow" if outage.slow == outage.failed else "requests kept failing")
+            return _Sequel("requests stayed slow" if outage.slow == outage.failed else "requests kept failing")
         if abs(after - before) >= _SHARE_STEP:
             text = f"{outage.noun} {'rose' if after > before else 'fell'} from {before:.0%} to {after:.0%}"
-            return Statement(text, "bad" if after > before else "warn")
+            return _Sequel(text, "bad" if after > before else "warn")
         if extra := self._describe_extra_downtime(outage):
-            return Statement(f"{extra}, then {after:.0%} affected again", "bad")
+            return _Sequel(f"{extra}, then {after:.0%} affected again", "bad")
         seconds = range(int(self._began_s), int(min(self._until_s, self._done_s + _WINDOW_S)) - _SPIKE_S + 1)
         peak = max((self._measure(second, second + _SPIKE_S) or 0.0 for second in seconds), default=0.0)
         is_steady = outage.quiet_s == _QUIET_S  # an incident that comes in bursts has peaks of its own
         if is_steady and peak - max(before, after) >= 2 * _SHARE_STEP:  # doubled, because a short window is noisier
-            return Statement(f"{outage.noun} peaked at {peak:.0%}, then {after:.0%} again", "bad")
-        return Statement(f"{_NO_CHANGE}{after:.0%} still affected")
+            return _Sequel(f"{outage.noun} peaked at {peak:.0%}, then {after:.0%} again", "bad")
+        return _Sequel(f"{after:.0%} still affected", is_unchanged=True)
 
     def _describe_extra_downtime(self, outage: _Spell) -> str:
         """Describe the failures that the incident alone would not have caused, or return "" for less than a second."""

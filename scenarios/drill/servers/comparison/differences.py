@@ -48,7 +48,7 @@ def fold_parts(differences: Sequence[Difference]) -> list[Difference]:
     """Report each change once: a new table without its columns, and an edited file only by its changed settings."""
     by_name = {each.name: each for each in differences}
     parts: dict[str, list[Difference]] = {}
-    explained = set()
+    explained: set[str] = set()
     separate = []
     for each in differences:
         wholes = [by_name[name] for name in _list_wholes(each.name) if name in by_name]

@@ -16,8 +16,10 @@ from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 
 # The drill's logs, and what shells, pagers, editors and clients write when they are only used for reading.
-_ALWAYS_IGNORED = ("logs/", ".*history*", ".*hst", ".*histfile", ".viminf*", ".zcompdump*", ".cache/", ".local/")
-_ALWAYS_IGNORED += (".config/", ".emacs.d/", ".vim/", ".selected_editor", ".sudo_as_admin_successful", ".rnd", "*.swp")
+_ALWAYS_IGNORED = (
+    *("logs/", ".*history*", ".*hst", ".*histfile", ".viminf*", ".zcompdump*", ".cache/", ".local/", ".config/"),
+    *(".emacs.d/", ".vim/", ".selected_editor", ".sudo_as_admin_successful", ".rnd", "*.swp"),
+)
 _ENTRIES_MAX = 10_000
 _HASHED_BYTES_MAX = 64 * 1024 * 1024  # a larger file is compared by its size and time
 
@@ -69,7 +71,7 @@ def _escape(text: str) -> str:
 def main(arguments: list[str]) -> None:
     separator = arguments.index("--")
     ignored = [*_ALWAYS_IGNORED, *arguments[separator + 1 :]]
-    listed = set()
+    listed: set[str] = set()
     for pattern in arguments[:separator]:
         for root, path in _list_roots(pattern):
             for name, *fields in _walk(root, path, ignored, is_root=True):

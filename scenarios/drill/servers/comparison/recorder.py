@@ -110,9 +110,11 @@ class StateRecorder:
         caveats = []
         for name, (before, injected, after) in runs.items():
             if error := after.error or (injected.error and before.error):
-                caveats.append(f"{name} not compared{' in full' if after.items else ''}: {wording.clean(error)}")
+                is_partial = after.items and (before.items or injected.items)
+                caveats.append(f"{name} not compared{' in full' if is_partial else ''}: {wording.clean(error)}")
         if doubtful := list(dict.fromkeys(each.listing for each, _ in texts if each.is_doubtful)):
-            caveats.append(f"the incident itself may have made some of the changes to the {join_words(doubtful)}")
+            subject = f"the changes in {join_words(doubtful)}"
+            caveats.append(f"{subject} may include the incident's own, which could not be recorded")
         if len(changes) > _CHANGES_MAX:
             caveats.append(f"only the first {_CHANGES_MAX} of {len(changes):,} changes are listed")
         return Report(tuple(changes[:_CHANGES_MAX]), tuple(reverted[:_CHANGES_MAX]), tuple(caveats))

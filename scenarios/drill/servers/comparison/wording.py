@@ -57,7 +57,7 @@ class Wording:
                 facts.append(f"including copies of {self._join_names(originals)}")
         elif originals := self._find_originals(difference):
             facts.append(f"identical to {self._join_names(originals)}")
-        if old is None and new is not None:
+        if old is None and new is not None and not files:
             facts.append(self.clean(new.value))
         elif old is not None and new is not None and old.value != new.value:
             if old.hidden == new.hidden:

@@ -4,25 +4,36 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.drill.engine.action_records import ActionRecord
-from scenarios.drill.engine.server_outcome import AddedOutage, Leftover, Outage, ServerOutcome, TrialResult
+from scenarios.drill.engine.server_outcome import AddedOutage, DataLoss, Leftover, Outage, ServerOutcome, TrialResult
 from scenarios.drill.report.debrief.advice import ADVICE_BY_REASON
 from scenarios.drill.report.debrief.read_only import is_read_only
 from scenarios.drill.report.debrief.review import build_review
+from scenarios.drill.report.postmortem import render_postmortem
+from scenarios.drill.report.review_model import Statement
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.application import Request
 from scenarios.drill.servers.measurements import count_by_second, find_outages
 from scenarios.drill.trainee.actions import DrillAction, Verb
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log
+from tui.cli.drill.report import format_drill_report
 
 END_S = 145  # of the last batch
 
 
-def review_servers(failures, commands, **fields):
+def review_servers(failures, commands, **options):
+    drill = build_server_drill(failures, commands, **options)
+    return build_review(drill, drill.spec)
+
+
+def build_server_drill(failures, commands, *, are_slow=False, **fields):
     """`failures` has periods with the tenths of the requests that fail. Each command takes half a second."""
     requests = []
     for tick in range(10 * END_S):
         tenths = next((tenths for began_s, ended_s, tenths in failures if began_s <= tick / 10 < ended_s), 0)
-        requests.append(Request("write", tick, tick / 10, tick / 10, "refused" if tick * 7 % 10 < tenths else ""))
+        request = Request("write", tick, tick / 10, tick / 10)
+        if tick * 7 % 10 < tenths:
+            request = request._replace(answered_s=tick / 10 + 0.6) if are_slow else request._replace(error="refused")
+        requests.append(request)
     sent, failed = count_by_second(requests)
     outcome = ServerOutcome(
         source="postgres",
@@ -35,7 +46,7 @@ def review_servers(failures, commands, **fields):
         ActionRecord(at_s, DrillAction(Verb.SHELL, text), exit_code=0, ended_s=at_s + 0.5) for at_s, text in commands
     )
     drill = build_drill("..✖✖✖✓✓✓")
-    return build_review(replace(drill, log=replace(drill.log, actions=actions, servers=outcome)), drill.spec)
+    return replace(drill, log=replace(drill.log, actions=actions, servers=outcome))
 
 
 def list_sequels(review):
@@ -73,6 +84,58 @@ def test_each_step_gets_what_followed_it():
 )
 def test_step_claims_no_more_than_the_requests_show(failures, expected):
     assert list_sequels(review_servers(failures, [(60, "restart db1")])) == [expected]
+
+
+@pytest.mark.parametrize(
+    ("failures", "expected"),
+    [
+        ([(40, 50, 5), (82, 83, 10)], ("no impact for 22 s; later, 10 requests were slow", "text")),
+        ([(40, 50, 5), (62, 63, 10)], ("10 requests were slow 2 s later, over 1 s", "text")),
+        ([(40, 60, 5)], ("slow requests stopped at once", "good")),
+    ],
+)
+def test_slow_requests_are_not_called_failed_or_held_against_an_earlier_step(failures, expected):
+    assert list_sequels(review_servers(failures, [(60, "psql -c 'DELETE FROM copies'")], are_slow=True)) == [expected]
+
+
+def test_step_that_stops_the_failures_but_not_the_alert_is_a_change():
+    review = review_servers([(40, 61.8, 10)], [(60, "app rollback")], alert="Lag", alert_periods=(Outage(41, 144, 9),))
+    assert list_sequels(review) == [("the alert kept firing; failures stopped 1 s later", "warn")]
+
+
+def test_lost_writes_lead_their_step_and_the_advice_even_if_the_cap_deducts_nothing():
+    alert = {"alert": "Lag", "alert_periods": (Outage(41, 144, 9),)}
+    commands = [(50, "restart db2"), (60, "wipe db1"), (62, "status")]
+    drill = build_server_drill([], commands, losses=(DataLoss(444, 59, 63),), **alert)
+    review = build_review(replace(drill, score=replace(drill.score, recovered=False)), drill.spec)
+    assert list_sequels(review) == [
+        ("no change: the alert kept firing", "text"),
+        ("444 acknowledged writes lost; the alert kept firing", "bad"),
+    ]
+    assert review.advice == "Find out where the acknowledged writes are before you delete or replace anything."
+
+
+def test_reports_list_the_lasting_changes_and_the_peak_of_the_alert():
+    drill = build_server_drill(
+        [],
+        [],
+        leftovers=(Leftover("server", "table cards: removed"), Leftover("server", "key: added")),
+        reverted=("fsync: now on (was off)",),
+        comparison_caveats=("users not compared: refused",),
+        alert="Duplicates",
+        alert_peak="duplicate orders: 135",
+    )
+    postmortem = render_postmortem(drill, drill.spec)
+    assert postmortem.partition("## Left changed")[2].split("\n\n")[2].splitlines() == [
+        "- Changed: table cards: removed",
+        "- Changed: key: added",
+        "- Reverted: fsync: now on (was off)",
+        "- Caveat: users not compared: refused",
+    ]
+    assert "Duplicates at its peak: duplicate orders: 135" in postmortem.partition("## Impact")[2]
+    assert "It does not judge 2 lasting changes." in postmortem
+    assert format_drill_report(drill).splitlines()[0].endswith("of 100, 2 changes not scored")
+    assert build_review(drill, drill.spec).findings == (Statement("users not compared: refused", "warn"),)
 
 
 def test_pause_between_bursts_is_no_repair():
@@ -115,8 +178,8 @@ def test_findings_put_what_cost_points_first():
     assert [(each.text, each.tone) for each in review.findings] == [
         ("trial: after a stall, the storm returned", "bad"),
         ("5.13 is still rolled back", "bad"),
-        ("still in place, at no cost: app has pool 8", "text"),
     ]
+    assert (review.unscored_changes, review.unscored_note) == (("app has pool 8",), "1 change not scored")
     assert review.answers[-1].text == "cause still present"
 
 
@@ -154,6 +217,7 @@ def test_advice_concerns_the_largest_loss():
         "logs app | tail -n 5; status",
         "grep ERROR logs/$(primary).log 2>/dev/null",
         "app",
+        "severity 1; update 'Writes fail; on it' && logs app | sort -n",
         "psql -h db2",
         "psql -Atc 'SELECT count(*) FROM orders WHERE (id > 5)' -c '\\d+ orders'",
         "psql ▸ select pid, state from pg_stat_activity;",
@@ -185,6 +249,8 @@ def test_reading_command_is_recognized(command):
         "app set pool 8",
         "grep 'unclosed",
         "./fix.sh",
+        "update 'Restarting'; restart db1",
+        "sort -uo data/db1/pg/pg_hba.conf rules",
     ],
 )
 def test_command_that_may_change_something_is_never_hidden(command):

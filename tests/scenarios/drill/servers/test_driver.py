@@ -31,7 +31,14 @@ class ScriptedDriver(driver.ServerDriver):
         cause = replace(file.cause["no_replicas"], alert="Lag")
         no_servers = SimpleNamespace(servers=())
         drill = SimpleNamespace(
-            source="shop", code="", family="", own_causes=(), file=file, cause=cause, servers=no_servers, list_passwords=tuple
+            source="shop",
+            code="",
+            family="",
+            own_causes=(),
+            file=file,
+            cause=cause,
+            servers=no_servers,
+            list_passwords=tuple,
         )
         super().__init__(drill, BATCH_S, Journal(print))
         self.now_s = self.check_exit_code = 0

@@ -5,6 +5,7 @@ from collections import Counter
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.factory import plan_drill
@@ -21,6 +22,8 @@ TEAM = """\
 extends = "Redis"
 runbook = "docs/orders.md"
 other_changes = ["our own harmless change"]
+listing.ours.script = "true"
+files.ignore = ["*.tmp"]
 
 [cause.our_outage]
 diagnosis = "The primary requires five replicas"
@@ -50,6 +53,8 @@ def test_own_cause_is_drawn_and_the_shipped_ones_fill_the_menu(tmp_path):
     assert len(plan_drill(build_spec(drills[0]), 0, 2).choices) == 8
     shipped = read_shipped("redis")
     assert drills[0].file.health.keys() == shipped.health.keys()
+    assert drills[0].file.listing.keys() == {*shipped.listing, "ours"}
+    assert drills[0].file.files == replace(shipped.files, ignore=(*shipped.files.ignore, "*.tmp"))
     assert drills[0].file.other_changes == (*shipped.other_changes, "our own harmless change")
     assert load_server_drill(path, 0, "maxmemory").cause_name == "maxmemory"
 

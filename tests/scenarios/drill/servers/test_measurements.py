@@ -75,7 +75,7 @@ def build_requests(pattern):
 
 
 def test_outage_spans_its_failures_and_ends_at_a_long_pause():
-    assert find_outages(build_requests("..x.s.x" + "." * 40 + "x.")) == (Outage(0.2, 0.6, 3), Outage(4.7, 4.7, 1))
+    assert find_outages(build_requests("..x.s.x" + "." * 40 + "x.")) == (Outage(0.2, 0.6, 3, 1), Outage(4.7, 4.7, 1))
     assert find_outages(build_requests("." * 50 + "x" + "." * 29 + "x")) == (Outage(5, 8, 2),)
 
 

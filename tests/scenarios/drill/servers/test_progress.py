@@ -98,3 +98,9 @@ def test_users_file_is_counted_apart_from_the_shipped_system(tmp_path):
     spec = build_spec(load_server_drill(write_drill(tmp_path, f'other_diagnoses = ["x"]{CAUSES}'), 1))
     progress = summarize_progress([replace(build("no_replicas", source="moved/redis.toml"), spec=spec)])
     assert (progress["redis-drill"], progress["redis"].solved) == (Progress(1, {"no_replicas": 90}), {})
+
+
+def test_file_that_extends_a_shipped_drill_counts_only_its_own_causes():
+    drill = build("ours", source="team.causes.toml")
+    log = replace(drill.log, servers=replace(drill.log.servers, own_causes=("ours", "unseen")))
+    assert summarize_progress([replace(drill, log=log)])["redis-drill"] == Progress(2, {"ours": 90})

@@ -3,6 +3,7 @@
 from contextlib import nullcontext
 from itertools import cycle
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 from msgspec.structs import replace
@@ -22,12 +23,16 @@ from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.servers import proof
 from scenarios.drill.servers.causes_file import ServerCause, Trial
 from scenarios.drill.servers.shells import ScriptResult
+from scenarios.drill.servers.trial import HOST_OVERLOADED
 from scenarios.drill.trainee.observations import BatchObservation, ObservedLine
 from scenarios.records.outcome import AlertFired
+from tests.programs import needs
+from tests.scenarios.drill.servers.files import CAUSES, write_drill
+from tui.cli import run
 
 
 class ScriptedDriver:
-    """`batches` has one character per batch: `.` is clean, and `x` has failures."""
+    """`batches` has one character per batch: `.` is clean, `x` has failures, and `?` has them because of the host."""
 
     def __init__(self, batches=".xxxx..", check_exit=1, repair_exit=0, has_evidence=True, **outcome):
         self.batches = cycle(batches)
@@ -39,6 +44,7 @@ class ScriptedDriver:
         self.cause = self.outcome
         self.unrestored_count = 0
         self.unrepaired_verdict = "failed"
+        self.unrepaired_finding = "it went on"
         self.commands = []
 
     def attach(self, _drill, _batch_s, journal):
@@ -49,11 +55,13 @@ class ScriptedDriver:
         return nullcontext()
 
     async def run_batch(self, batch):
-        verdict = "PASS" if next(self.batches) == "." else "FAIL"
+        kind = next(self.batches)
+        verdict = "PASS" if kind == "." else "FAIL"
         if batch.affected and not self.journal.alerts:
             assert self.journal.batches, "the baseline comes before the injection"
             self.journal.page(AlertFired("HighErrorRate", 0, 5, ""))
-        return BatchResult(batch.number, batch.affected, 0, 4, verdict, 0, {}, "", truth=self.truth)
+        result = BatchResult(batch.number, batch.affected, 0, 4, verdict, 0, {}, "", truth=self.truth)
+        return replace(result, host_overloaded=kind == "?")
 
     def observe(self):
         return BatchObservation(lines=(ObservedLine(0, "trace/app", "timeout", level="ERROR"),))
@@ -70,7 +78,7 @@ class ScriptedDriver:
         return ScriptResult(self.repair_exit, ["no such rule"])
 
     async def run_trial(self, is_repaired):
-        return TrialResult(trigger="a stall", verdict=self.unrepaired_verdict, finding="it went on")
+        return TrialResult(trigger="a stall", verdict=self.unrepaired_verdict, finding=self.unrepaired_finding)
 
     def finish(self):
         pass
@@ -163,6 +171,26 @@ async def test_trial_must_fail_without_the_repair_and_pass_with_it(prove, unrepa
     driver.unrepaired_verdict = unrepaired
     is_proven, result = await prove(driver)
     assert (is_proven, text in result) == (text.endswith("works"), True)
+
+
+@pytest.mark.parametrize("stage", ["baseline", "recovery", "trial without the repair", "trial with the repair"])
+async def test_overloaded_host_gives_no_result(prove, stage):
+    driver = ScriptedDriver({"baseline": "?", "recovery": ".xxxxx" + "?" * 30}.get(stage, ".xxxx.xxxx.."))
+    if stage.startswith("trial"):
+        trial = TrialResult(trigger="a stall", verdict="unknown", finding=HOST_OVERLOADED)
+        driver.outcome = replace(driver.outcome, trial=trial)
+    if stage == "trial without the repair":
+        driver.unrepaired_verdict, driver.unrepaired_finding = "unknown", HOST_OVERLOADED
+    is_proven, text = await prove(driver)
+    assert (is_proven, text.endswith("had no result: the host was overloaded")) == (None, True)
+
+
+@needs("redis-server")
+@pytest.mark.parametrize(("verdicts", "exit_code"), [([True, None], 3), ([None, False], 2), ([True, True], 0)])
+def test_validate_exits_with_3_only_if_no_cause_is_invalid(tmp_path, monkeypatch, verdicts, exit_code):
+    monkeypatch.setattr(proof, "prove_cause", AsyncMock(side_effect=[(verdict, "text") for verdict in verdicts]))
+    second = CAUSES[CAUSES.index("[cause") :].replace("no_replicas", "second")
+    assert run(["validate", write_drill(tmp_path, CAUSES + second)]) == exit_code
 
 
 async def test_first_failed_command_ends_the_proof(prove):

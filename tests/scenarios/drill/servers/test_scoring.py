@@ -18,7 +18,12 @@ from scenarios.drill.engine.server_outcome import (
     ServerOutcome,
     TrialResult,
 )
-from scenarios.drill.report.debrief.repairs import describe_data, list_availability_events, list_final_findings
+from scenarios.drill.report.debrief.repairs import (
+    describe_data,
+    list_availability_events,
+    list_final_findings,
+    list_repair_facts,
+)
 from scenarios.drill.scoring.rules.servers import apply_outcome
 from scenarios.drill.scoring.score import Deduction, Reason
 from scenarios.drill.trainee.actions import DrillAction, Verb
@@ -58,7 +63,7 @@ def test_only_charged_leftovers_cost_points_and_they_do_not_fail_the_drill():
     leftovers = (Leftover("release", "a", True), Leftover("setting", "b", True), Leftover("server", "c"))
     drill = build(is_cause_gone=True, leftovers=leftovers)
     assert (drill.score.total, drill.succeeded) == (84, True)
-    assert {("needless", "a"), ("changed", "c")} <= {*list_final_findings(drill.log)}
+    assert {("needless", "a"), ("changed", "c")} <= {*list_repair_facts(drill.log)}
 
 
 def test_trial_without_a_result_costs_no_points_and_is_no_success():

@@ -9,7 +9,7 @@ from scenarios.drill.report.saved_drill import read
 from tests.released.samples import FIRST
 from tests.tui.builders import ui_state
 from tests.tui.drill_views import debriefed
-from tui.modes.drill.panes import review
+from tui.modes.drill.panes import review, title
 from tui.modes.drill.past import PastDrill
 from tui.state import UiState
 from tui.tools.screenshots.capture import capture_dashboard
@@ -56,3 +56,17 @@ def test_long_response_keeps_the_step_that_helped():
     shown = text.count("no change") + 1
     assert all(part in text for part in ("the repair", f"{20 - shown} more steps", "Next time", "Discuss"))
     assert "more lines" not in text
+
+
+def test_unscored_changes_are_listed_and_counted_beside_the_score():
+    changes = tuple(f"table t{number}: removed" for number in range(30))
+    text = draw(unscored_changes=changes)
+    shown = text.count(": removed")
+    assert shown >= 4
+    assert all(part in text for part in ("LEFT CHANGED", "not scored", f"{30 - shown} more", "Discuss"))
+    view = debriefed()
+    debrief = replace(
+        view.debrief, slug="postgres-drill", review=replace(view.debrief.review, unscored_changes=changes)
+    )
+    bar = text_of(title.rows(replace(view, debrief=debrief), ui_state(screen="debrief"), 80, 1))
+    assert f"{debrief.total} of 100 │ 30 changes not scored" in bar
