@@ -42,6 +42,7 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
         answers: The outcome, in a few words each.
         chart_scale: What a full bar of `chart` stands for, such as "100%".
         alert_periods: When a probe's alert fired. Such an incident may fail no request.
+        alert_peak: That probe's finding with the highest figure.
         read_count: The number of commands that only read, and are therefore not among the `steps`.
         findings: The state at the end: what is damaged, and which changes cost points.
         unscored_changes: What else a server drill has left changed. No rule judges these, so the team should.
@@ -62,6 +63,7 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
     findings: tuple[Statement, ...]
     advice: str
     questions: tuple[str, ...]
+    alert_peak: str = ""
     unscored_changes: tuple[str, ...] = ()
 
     @property

@@ -257,7 +257,7 @@ class ServerDriver:
         was_disturbed = has_stalled or any(remark.kind == "inject" for remark in self._journal.remarks)
         found = self._leftover_finder.find(self._operations.wiped, was_disturbed=was_disturbed)
         self._comparison = await self._recorder.compare()
-        found[:0] = [Leftover("server", text) for text in self._comparison.changes]
+        found += [Leftover("server", text) for text in self._comparison.changes]
         return tuple(sorted(found, key=lambda leftover: not leftover.is_charged))
 
     def _has_trainee_acted(self) -> bool:

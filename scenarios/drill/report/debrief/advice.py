@@ -82,15 +82,14 @@ def list_questions(saved: SavedDrill, spec: IncidentSpec, steps: Sequence[Step])
 def _generate_questions(saved: SavedDrill, spec: IncidentSpec, steps: Sequence[Step]) -> Iterator[str]:
     score = saved.score
     helped = [number for number, step in enumerate(steps, 1) if step.sequel.tone == "good"]
-    outcome = saved.log.servers
-    if outcome is not None and outcome.unscored_changes:
-        yield "Would we approve each change that is left, and who would undo the others?"
     if score.diagnosis and not score.is_diagnosis_correct:
         yield "What suggested the wrong cause, and what rules it out?"
     elif helped and helped[0] > 1:
         yield f"Why did step 1 look right, and what pointed to step {helped[0]}?"
     elif not score.recovered:
         yield "At what point would we call for help, and whom would we call?"
+    if saved.log.servers is not None and saved.log.servers.unscored_changes:
+        yield "Would we approve each change that was left in place?"
     for item in spec.drill.action_items[:1]:
         text = " ".join(item.text.split()).removesuffix(".")
         yield f"Do we already do this? “{text}”"

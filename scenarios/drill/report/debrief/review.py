@@ -48,6 +48,7 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
         findings=tuple(_list_left_settings(saved) if outcome is None else _list_server_findings(log, outcome)),
         advice=choose_advice(saved),
         questions=list_questions(saved, spec, steps),
+        alert_peak="" if outcome is None else outcome.alert_peak,
         unscored_changes=() if outcome is None else tuple(outcome.unscored_changes),
     )
 
@@ -83,8 +84,7 @@ def _describe_impact(log: DrillLog, meter: ImpactMeter) -> str:
     impacted = list_unclean_batches(log)
     if log.servers is not None:
         failed = meter.count(impacted) or meter.count(log.valid_affected_batches)
-        requests = meter.format(failed) if failed else "no request failed"
-        return f"{log.servers.alert_peak} at the peak; {requests}" if log.servers.alert_peak else requests
+        return meter.format(failed) if failed else "no request failed"
     if not impacted:
         return meter.describe_clean(log.valid_affected_batches)
     if meter.count(impacted):

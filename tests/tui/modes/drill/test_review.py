@@ -58,6 +58,10 @@ def test_long_response_keeps_the_step_that_helped():
     assert "more lines" not in text
 
 
+def test_peak_of_the_alert_is_shown_with_the_chart():
+    assert "at the peak, duplicate orders: 135" in draw(alert_peak="duplicate orders: 135")
+
+
 def test_unscored_changes_are_listed_and_counted_beside_the_score():
     changes = tuple(f"table t{number}: removed" for number in range(30))
     text = draw(unscored_changes=changes)

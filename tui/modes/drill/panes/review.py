@@ -96,6 +96,9 @@ def _render_chart(review: Review, width: int, height: int, *, ascii: bool) -> li
     unknown = "   ? not measured" if any(each.height is None for each in review.chart) else ""
     lines = [render_rule((("IMPACT", "heading"),), width, (impact, (unknown, "dim")), (impact,))]
 
+    if review.alert_peak and height > 1:
+        lines.append(clip(((" " * label_width, ""), ("at the peak, ", "dim"), (review.alert_peak, "warn")), width))
+
     def add_chart(label: str, samples: Sequence[Sample], chart_height: int) -> None:
         for index, bars in enumerate(draw_bars(samples, axis, chart_height, top=1.0, ascii=ascii)):
             lines.append(((f"{'' if index else label:>{label_width - 1}} ", "axis"), *bars))
