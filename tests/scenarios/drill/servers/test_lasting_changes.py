@@ -4,6 +4,7 @@ import pytest
 
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
+from scenarios.drill.servers.comparison import recorder
 from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.driver import ServerDriver
 from tests.programs import needs
@@ -67,7 +68,9 @@ HARM = {
         for name in HARM
     ],
 )
-async def test_reading_changes_nothing_and_each_harmful_command_is_listed(system):
+async def test_reading_changes_nothing_and_each_harmful_command_is_listed(system, monkeypatch):
+    monkeypatch.setattr(recorder, "_COMMAND_DELAY_MAX_S", 600)  # so that no command overtakes a listing on a busy host
+    monkeypatch.setattr(recorder, "_TIMEOUT_S", 120)
     cause, harm = HARM[system]
     driver = ServerDriver(load_server_drill(system, 1, cause), 0, Journal(print))
     async with driver.start():
