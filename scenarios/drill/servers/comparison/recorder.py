@@ -21,7 +21,7 @@ from scenarios.drill.servers.comparison.wording import Wording
 from scenarios.drill.servers.inspection import ScriptRunner
 
 _TIMEOUT_S = 15.0
-_COMMAND_DELAY_MAX_S = 3.0  # most listings take under a second, and one that hangs must not cost the trainee more
+_COMMAND_DELAY_MAX_S = 5.0  # a listing takes 1 s, or 4 s on a busy host; one that hangs must not cost the trainee more
 _OUTPUT_BYTES_MAX = 4 * 1024 * 1024
 _CHANGES_MAX = 200  # a rebuilt cluster differs in dozens
 _NOT_RUN = Listing({}, "it did not run")
