@@ -23,7 +23,7 @@ _TIMEOUT_S = 5.0
 _ORDER = re.compile(r"order-\d+(-\d+)?")  # the ledger covers these
 _SCAN_COUNT = "20000"
 # A failover changes `replicaof`. The others are second names of settings.
-_OMITTED_SETTING = re.compile(r"replicaof|.*(slave|ziplist).*|lua-time-limit")
+_OMITTED_SETTING = re.compile(r"replicaof|.*(slave|ziplist).*|lua-time-limit|primary(auth|user)")
 
 
 class Refused(Exception):
