@@ -48,6 +48,8 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
         findings=tuple(_list_left_settings(saved) if outcome is None else _list_server_findings(log, outcome)),
         advice=choose_advice(saved),
         questions=list_questions(saved, spec, steps),
+        alert_peak="" if outcome is None else outcome.alert_peak,
+        unscored_changes=() if outcome is None else tuple(outcome.unscored_changes),
     )
 
 
@@ -127,9 +129,8 @@ def _list_server_findings(log: DrillLog, outcome: ServerOutcome) -> Iterator[Sta
     yield from (Statement(each.text, "bad") for each in outcome.leftovers or () if each.is_charged)
     if trial is not None and trial.verdict == "passed":
         yield Statement(f"trial: {repairs.describe_trial(trial)}", "good")
-    if free := [each.text for each in outcome.leftovers or () if not each.is_charged]:
-        yield Statement(f"still in place, at no cost: {'; '.join(free)}")
-    if outcome.leftovers == ():
+    yield from (Statement(text, "warn") for text in outcome.comparison_caveats)
+    if outcome.leftovers == () and not outcome.comparison_caveats:
         yield Statement("no needless change was found", "good")
 
 
