@@ -152,7 +152,7 @@ def test_undecoded_traffic_is_not_a_pass(app):
 @pytest.mark.parametrize(
     ("script", "verdict", "reason"),
     [
-        ("echo wrong", "violation", "books fails without any fault"),
+        ("echo wrong", "violation", "`books` fails without any fault"),
         ("test ! -e {dir}/left && touch {dir}/left", "unknown", "state may lie outside {data}"),
     ],
 )
@@ -177,6 +177,23 @@ def test_unsuitable_file_is_refused_in_one_line(tmp_path, capsys, text, error):
     assert run_in_process(["app", str(tmp_path / "app.toml")]) == 2
     [line] = capsys.readouterr().err.splitlines()
     assert error in line
+
+
+@pytest.mark.parametrize("words", [("--page", "app.toml"), ("--out", "app.toml/repros")])
+def test_path_that_cannot_take_the_results_is_refused_before_any_run(tmp_path, monkeypatch, capsys, words):
+    monkeypatch.chdir(tmp_path)
+    Path("app.toml").write_text(DEPOT + NO_FINDING)
+    assert run_in_process(["app", "app.toml", "--real-time", *words]) == 2
+    assert capsys.readouterr().err.startswith(f"faultline: {words[0]}: ")
+    assert Path("app.toml").read_text() == DEPOT + NO_FINDING
+
+
+@needs("native")
+def test_story_of_a_server_that_exits_has_its_status_and_a_hint(app):
+    server = describe_customer("quitting").replace("driver = true", 'depends_on = ["depot"]')
+    [failure] = app(server + NO_FINDING, "--only", "response lost")["failures"]
+    assert failure["story"]["lines"][-1] == {"mark": "added", "text": "customer exits with 0"}
+    assert 'on_exit = "restart"' in failure["story"]["advice"][0]
 
 
 @pytest.mark.processes

@@ -9,6 +9,7 @@ from typing import Final
 
 import msgspec
 
+from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.app.labels import choose_tags, name_statement, name_unit
 from cluster.external.app.runs import Fault, Run
@@ -83,8 +84,10 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.row.route}: {self.row.name}: {self.column}{moment}"
 
     def is_selected_by(self, pattern: str) -> bool:
+        """Match the cell's name, its row and heading as the table shows them, or its whole shapes."""
         row = self.row
-        texts = [self.describe(), " ".join((row.route, *row.shapes, self.column))]
+        heading = "crash after" if self.column is Column.CRASH else self.column
+        texts = [self.describe(), f"{row.route} {row.name} {heading}", " ".join((row.route, *row.shapes, heading))]
         return any(Pattern(pattern).matches_shapes([text]) for text in texts)
 
 
@@ -93,6 +96,9 @@ class Gap(msgspec.Struct, frozen=True):
 
     route: str
     reason: str
+
+    def is_selected_by(self, pattern: str) -> bool:
+        return Pattern(pattern).matches_shapes([self.route])
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
@@ -107,14 +113,21 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence[str] = ()) -> Plan:
-    """Plan the table. With `only`, keep just the cells and the gaps that match one of those patterns."""
+    """Plan the table. With `only`, keep just the cells and the gaps that match one of those patterns.
+
+    Raise `UsageError` for a pattern that matches nothing. With a typo, the cells of the others could pass.
+    """
     planner = _Planner(file, baseline, pause_us)
     all_cells = [*_sort_rows(list(planner.list_request_cells())), *planner.list_restarts()]
     cells = all_cells
     gaps = planner.list_gaps()
+    for pattern in only:
+        if not any(each.is_selected_by(pattern) for each in (*cells, *gaps)):
+            example = f"; a pattern is a part of a cell's name, such as {cells[0].describe()!r}" if cells else ""
+            raise UsageError(f"--only: no cell matches {pattern[:60]!r}{example}")
     if only:
         cells = [cell for cell in cells if any(map(cell.is_selected_by, only))]
-        gaps = [gap for gap in gaps if any(Pattern(each).matches_shapes([gap.route]) for each in only)]
+        gaps = [gap for gap in gaps if any(map(gap.is_selected_by, only))]
     return Plan(
         rows=tuple(dict.fromkeys(cell.row for cell in cells)),
         cells=tuple(sorted(cells, key=_rank)),

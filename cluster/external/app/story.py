@@ -34,6 +34,7 @@ _EARLIER_MAX: Final = 2
 # With the programs' names, most lines then fit in 80 columns, and the others in twice that.
 _TEXT_CHARS_MAX: Final = 64
 _RESULT_CHARS_MAX: Final = 26
+_LOG_CHARS_MAX: Final = 100  # also for an error, whose reason often comes late
 
 
 class Line(msgspec.Struct, frozen=True):
@@ -62,12 +63,15 @@ def tell_story(file: ServerFile, baseline: Run, cell: Cell, run: Run, diagnosis:
     story = build_failure_story(run.records, diagnosis)
     assert story is not None, "the cell has violated this check"
     teller = _Teller(file, baseline, cell, run, story)
-    output = run.records.violations[diagnosis.check].output
-    is_draining = output is not None and output.decline is not None
+    status = run.records.violations[diagnosis.check]
+    is_draining = status.output is not None and status.output.decline is not None
+    advice = story.advice
+    if status.detail and status.detail.hint:  # how to allow an exit
+        advice += (f"Hint: {status.detail.hint}.",)
     lines = tuple(teller.list_lines())
     has_named_difference = any(has_id(line.text, story.followed_id) for line in lines if line.mark != "same")
     clarity = sum((teller.has_struck_trail, has_named_difference))
-    return CellStory(story.headline, lines, story.advice, is_draining, clarity, teller.summarize_effect())
+    return CellStory(story.headline, lines, advice, is_draining, clarity, teller.summarize_effect())
 
 
 class _Teller:
@@ -154,10 +158,16 @@ class _Teller:
 
     def _list_exits(self) -> Iterator[Line]:
         exits = (event for event in self._run.records.context if isinstance(event, UnexpectedExit))
-        failed = {each.process: each for each in exits if each.exit_code != 0 and each.at_us >= self._strike.at_us}
-        for node, exit in failed.items():
-            last_words = f": {exit.log_tail[-1]}" if exit.log_tail else ""
-            yield Line("added", f"{self._name(node)} exits{last_words}")
+        first_exits: dict[str, UnexpectedExit] = {}
+        for exit in exits:
+            server = self._servers.get(exit.process)
+            is_expected = server is None or (exit.exit_code == 0 and (server.is_driver or server.on_exit == "finish"))
+            if exit.at_us >= self._strike.at_us and not is_expected:
+                first_exits.setdefault(exit.process, exit)
+        for node, exit in first_exits.items():
+            status = f"is killed by {exit.signal}" if exit.signal else f"exits with {exit.exit_code}"
+            last_words = f": {abridge(exit.log_tail[-1], _LOG_CHARS_MAX, self._id)}" if exit.log_tail else ""
+            yield Line("added", f"{self._name(node)} {status}{last_words}")
 
     def _list_rival_writes(self, difference: Difference) -> Iterator[Line]:
         """During a pause, other programs can change what the victim is about to overwrite."""
@@ -210,7 +220,8 @@ class _Teller:
             return text  # one statement's result would look like that of the whole unit
         # Inside `MULTI`, only `EXEC` has the results.
         result = unit.last.result if request.result == "QUEUED" or unit.last.is_error else request.result
-        return f"{text} → {abridge(result, _RESULT_CHARS_MAX, self._id) or 'no response'}"
+        chars_max = _LOG_CHARS_MAX if request.is_error or unit.last.is_error else _RESULT_CHARS_MAX
+        return f"{text} → {abridge(result, chars_max, self._id) or 'no response'}"
 
     def _shorten(self, text: str, request: RequestRecord) -> str:
         if request.subject:  # an ORM repeats the table's name before each column

@@ -108,8 +108,6 @@ class TableSweep:
         if table.stop:
             return None
         table.plan = build_plan(table.file, baseline, self._options.pause_us, self._options.only)
-        if self._options.only and not table.plan.cells:
-            raise UsageError(_explain_empty_selection(table.file, baseline, self._options))
         self.activity = "repeating the run without faults"
         self._on_change(self)
         table.stop = self._repeat_baseline(baseline)
@@ -119,9 +117,8 @@ class TableSweep:
         if story := build_failure_story(baseline.records):
             lines = tuple(Line("same", line.text) for line in story.lines)
             self.table.baseline_story = CellStory(story.headline, lines, story.advice)
-            return RunVerdict(
-                Verdict.VIOLATION, f"{display_check(story.check)} fails without any fault; fix that first"
-            )
+            check = display_check(story.check)
+            return RunVerdict(Verdict.VIOLATION, f"the check `{check}` fails without any fault; fix that first")
         if baseline.verdict is not Verdict.PASS:
             hint = baseline.records.result.hint.replace(" (--log-dir)", " (`faultline own`)")
             reason = "; ".join(filter(None, (baseline.reason, hint)))
@@ -177,7 +174,8 @@ class TableSweep:
         self._last_result_s = time.monotonic()
         run = trial.run
         if run is None:
-            self.table.results[cell] = trial.result
+            new_notes = tuple(note for note in trial.result.notes if note not in self.table.remarks)
+            self.table.results[cell] = replace(trial.result, notes=new_notes)
             return
         # The stories come first, so that an interrupt cannot leave a failed cell without one.
         diagnoses = [_diagnose(run, check) for check in trial.result.checks]
@@ -228,11 +226,3 @@ def _diagnose(run: Run, check: str) -> Diagnosis:
     text = f"'{strike.text}'; without it, the check passes"
     cause = Cause("fault", strike.id, strike.at_us, "", text, condition="without this")
     return Diagnosis(check, causes=(cause,), runs=1, runs_max=1)
-
-
-def _explain_empty_selection(file: ServerFile, baseline: Run, options: TableOptions) -> str:
-    patterns = ", ".join(repr(pattern[:60]) for pattern in options.only)
-    text = f"--only: no cell matches {patterns}"
-    if cells := build_plan(file, baseline, options.pause_us).cells:
-        text += f"; a pattern is a part of a cell's name, such as {cells[0].describe()!r}"
-    return text

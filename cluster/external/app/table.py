@@ -109,10 +109,11 @@ class Table:
                 f"no check failed in {faults}, but the traffic from {route} was not tried; "
                 "to test only the rest, select it with --only",
             )
-        return RunVerdict(Verdict.PASS, f"{faults} tried, and none breaks a check")
+        harm = "breaks a check" if self.file.checks else "causes a crash or a lasting outage"
+        return RunVerdict(Verdict.PASS, f"{faults} tried, and none {harm}")
 
     def _explain_lack_of_rows(self, plan: Plan) -> str:
-        if plan.kind_count:
+        if plan.kind_count and plan.cells:
             return ""
         if plan.gaps:
             return f"no request can be struck: from {plan.gaps[0].route}, {plan.gaps[0].reason}"

@@ -41,8 +41,8 @@ from tui.option_types import Duration
 
 EPILOG = """\b
 Examples:
-  faultline examples app                       copy a small shop to app/
-  faultline app app/shop.toml                  find out how it charges twice
+  faultline examples app                       copy the examples to app/
+  faultline app app/shop.toml                  find a shop's double charge
   faultline app app.toml --only "POST /charges"
   faultline app app.toml --only "worker to db … crash" --real-time
 """
@@ -132,6 +132,7 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     with _open_runner(path, params, options["seed"], is_real_time=is_real_time) as runner:
         commands = Commands(ctx.meta["arguments"], path, options["param"], kind_of(runner.file).list_secrets())
         files = TableFiles(runner, commands, Path(options["out"]), options["page"])
+        files.check_paths()
         progress = TableProgress(jobs)
         sweep = TableSweep(runner, table_options, engine, files.save_failure, progress.update)
         with progress.display.refresh(progress.describe):

@@ -26,11 +26,8 @@ class Commands(NamedTuple):
         return format_command(["app", *self.arguments], self.secrets)
 
     def format_again(self, cell: Cell) -> str:
-        """Return the command that runs only the row of `cell`."""
-        row = cell.row
-        pattern = f"{row.route}: {row.name}:" if row.caller else cell.describe()
         kept = remove_options(self.arguments, ("--only", "--stop", "--page"))
-        return format_command(["app", *kept, "--only", pattern.removesuffix(":")], self.secrets)
+        return format_command(["app", *kept, "--only", cell.describe()], self.secrets)
 
     def format_debug(self, repro: str) -> str:
         if repro.endswith(".flt"):

@@ -6,10 +6,11 @@ import re
 from pathlib import Path
 
 from cluster.causes.own.diagnosis import Diagnosis
+from cluster.core.errors import UsageError
 from cluster.external.app.runs import Run, Runner
 from cluster.external.app.table import Failure, Table
 from cluster.telemetry.check_names import display_check
-from cluster.text.output_files import write_atomically
+from cluster.text.output_files import require_writable, write_atomically
 from tui.browser.run_page.page import Page
 from tui.browser.run_page.timeline import Timeline
 from tui.cli.app.commands import Commands
@@ -32,6 +33,17 @@ class TableFiles:
         self._names: dict[Failure, str] = {}
         self._errors: list[str] = []
 
+    def check_paths(self) -> None:
+        """Raise `UsageError` if a file cannot be written. After the table, that would lose its work."""
+        if self._page.exists() and self._page.samefile(self._runner.file.path):
+            raise UsageError(f"--page: {self._page} is the server file; name a new file, such as table.html")
+        for option, path in (("--out", self._out / f"repro-{self._stem}.json"), ("--page", self._page)):
+            try:
+                path.parent.mkdir(parents=True, exist_ok=True)
+                require_writable(str(path))
+            except OSError as error:
+                raise UsageError(f"{option}: cannot write in {path.parent}: {error.strerror}") from error
+
     def save_failure(self, failure: Failure, run: Run, diagnosis: Diagnosis) -> None:
         suffix, content = self._runner.encode_failure(run, diagnosis)
         repro = self._out / f"{self._name_failure(failure)}{suffix}"
@@ -39,7 +51,7 @@ class TableFiles:
         command = self._commands.format_again(failure.example)
         if run.outcome:
             command = (
-                f"# Repeat this run exactly:\n{self._commands.format_replay(repro.name)}\n# Or its row:\n{command}"
+                f"# Repeat this run exactly:\n{self._commands.format_replay(repro.name)}\n# Or its cell:\n{command}"
             )
         sources = {"Command": command, **read_server_file(self._runner.file)}
         details = [("cell", failure.example.describe())]

@@ -4,6 +4,7 @@
 
 import pytest
 
+from cluster.core.errors import UsageError
 from tests.cluster.external.app.traffic import USER, Traffic, find_cell
 from tests.cluster.net.decoding.conversations import resp
 
@@ -91,6 +92,20 @@ def test_updates_of_one_table_are_told_apart_by_a_column():
     plan = traffic.plan("UPDATE")
     assert [row.name for row in plan.rows] == ["UPDATE orders; COMMIT (attempts)", "UPDATE orders; COMMIT (status)"]
     assert find_cell(plan, "worker to db: UPDATE orders; COMMIT (status): crash")
+
+
+def test_mistyped_pattern_is_an_error_even_if_another_matches():
+    with pytest.raises(UsageError, match="no cell matches 'respnse lost'"):
+        trade(Traffic()).plan("respnse lost", "restart")
+
+
+@pytest.mark.parametrize(("pattern", "count"), [("db restart", 1), ("carts … crash after", 1)])
+def test_words_of_the_table_select_cells(pattern, count):
+    assert len(trade(Traffic()).plan(pattern).cells) == count
+
+
+def test_every_cell_is_selected_by_its_own_name():
+    assert all(cell.is_selected_by(cell.describe()) for cell in trade(Traffic()).plan().cells)
 
 
 def test_undecoded_traffic_is_a_gap_unless_only_leaves_it_out():

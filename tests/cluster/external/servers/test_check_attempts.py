@@ -19,6 +19,11 @@ def test_long_traceback_is_summarized_by_its_error():
     assert build_excerpt(data, ()).summarize() == "KeyError: 7"
 
 
+def test_syntax_error_is_summarized_by_its_error():
+    data = b'  File "audit.py", line 1\n    print(\n         ^\nSyntaxError: never closed\n'
+    assert build_excerpt(data, ()).summarize() == "SyntaxError: never closed"
+
+
 def test_secret_is_masked_even_where_its_line_is_cut():
     data = b"\x1b" + b"x" * 292 + b"hunter-2-secret"
     for excerpt in (
