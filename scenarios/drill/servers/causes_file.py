@@ -87,6 +87,7 @@ class ServerCause(msgspec.Struct, frozen=True, kw_only=True):
     why_wrong: str = ""
     loses_writes_s: float = 0.0
     needs_all_orders: bool = False
+    needs_full_batches: bool = False
     severity: Literal[1, 2, 3] = 1
     detail: tuple[str, ...] = ()
     evidence: str = ""
@@ -135,6 +136,7 @@ class ShellTable(msgspec.Struct, frozen=True, kw_only=True):
 class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     extends: str = ""
     runbook: str = ""
+    pace: Literal["fixed", "responsive"] = "fixed"
     service: str = "Order store"
     summary: str = ""
     roles: dict[str, str] = {}

@@ -12,6 +12,7 @@ _TABLES_OF_ENTRIES = ("roles", "vary", "param", "health", "alert")
 def extend_document(shipped: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
     """Return the shipped document with the additions and replacements of `own`. Both must be valid."""
     document = {**shipped, **own}
+    document["pace"] = own.get("pace", "fixed")  # only the author knows whether the added causes are intermittent
     for key in _TABLES_OF_ENTRIES:
         document[key] = shipped.get(key, {}) | own.get(key, {})
     for key in ("other_diagnoses", "other_changes", "releases"):
