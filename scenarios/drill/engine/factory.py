@@ -22,11 +22,12 @@ from scenarios.drill.engine.alerting import AlertMonitor
 from scenarios.drill.engine.driver import Driver
 from scenarios.drill.engine.incident_driver import IncidentDriver
 from scenarios.drill.engine.journal import Journal, Listener
+from scenarios.drill.engine.pace import SHORT_BASELINE_S, Pace
 from scenarios.drill.engine.plan import LEVELS, Plan, plan_incident_drill
 from scenarios.drill.engine.selection import SEEDED_SLUGS, pick_cause
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.lab.alerts import LabAlertMonitor
-from scenarios.drill.lab.driver import SHORT_BASELINE_S, LabDriver
+from scenarios.drill.lab.driver import QUIET_S, LabDriver
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.lab.plan import plan_lab_drill
@@ -36,6 +37,7 @@ from scenarios.drill.scoring.impact_units import describe_batch_for_console
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.servers.definition import ServerDrill, plan_server_drill
 from scenarios.drill.servers.driver import ServerDriver
+from scenarios.drill.servers.measurements import OUTAGE_GAP_S
 from scenarios.drill.trainee.actions import LATEST_RELEASE, SERVER_FAMILY, DrillAction, Verb, is_v1_script
 from scenarios.drill.trainee.console import Console
 from scenarios.drill.trainee.text_prompt import TextPrompt
@@ -98,6 +100,7 @@ def create_session(
     blind: bool = False,
     servers: ServerDrill | None = None,
     has_short_baseline: bool = False,
+    is_responsive: bool = False,
 ) -> DrillSession:
     """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`.
 
@@ -107,21 +110,31 @@ def create_session(
         backends: The URLs of external servers, by backend name.
         blind: Whether the incident's name is hidden from the trainee.
         servers: For a server drill, the definition from which `spec` was built.
-        has_short_baseline: Whether a lab drill shortens its baseline, so that the page comes sooner.
+        has_short_baseline: Whether a lab drill shortens its baseline even at the fixed pace.
+        is_responsive: Whether the drill keeps pace with the trainee; see `scenarios.drill.engine.pace`.
     """
     journal = Journal(listener, partial(describe_batch_for_console, spec.slug, spec.drill))
     measured = None if spec.slug == LAB or plan.cause else read_shipped(spec.slug)
     driver: Driver
     server_driver = None
-    short_batch_s = SHORT_BASELINE_S / plan.baseline_batches if has_short_baseline else 0.0
+    short_s = SHORT_BASELINE_S / plan.baseline_batches if has_short_baseline or is_responsive else 0.0
     if servers is not None:
-        driver = server_driver = ServerDriver(servers, LEVELS[plan.level].batch_interval_s * scale, journal, script)
+        pace = Pace(
+            journal,
+            is_responsive=is_responsive,
+            short_baseline_batch_s=short_s,
+            quiet_s=OUTAGE_GAP_S,
+            needs_full_batches=servers.cause.needs_full_batches,
+        )
+        batch_s = LEVELS[plan.level].batch_interval_s * scale
+        driver = server_driver = ServerDriver(servers, batch_s, journal, script, pace)
         rubric = build_rubric(spec, plan.level)
     elif spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
         requires_faulty_nodes = bool(rubric.detail_question) and not is_v1_script(script)
         # Beside the totals of short batches, those of any full batch would look like a surge of traffic.
-        observer = LabObserver(counts_requests=not has_short_baseline)
+        observer = LabObserver(counts_requests=not short_s)
+        pace = Pace(journal, is_responsive=is_responsive, short_baseline_batch_s=short_s, quiet_s=QUIET_S)
         driver = LabDriver(
             spec,
             plan,
@@ -130,15 +143,15 @@ def create_session(
             observer,
             LabAlertMonitor(),
             requires_faulty_nodes=requires_faulty_nodes,
-            short_batch_s=short_batch_s,
+            pace=pace,
         )
     else:
+        pace = Pace(journal, is_responsive=is_responsive)
         monitor = AlertMonitor(spec, scale, journal.page)
         driver = IncidentDriver(spec, plan, runs, scale, backends, journal, monitor, blind=blind)
         rubric = build_rubric(spec, plan.level, measured)
-    console = Console(journal, driver, spec.drill.hints, plan, server_driver)
+    console = Console(journal, driver, spec.drill.hints, plan, server_driver, pace)
     session = DrillSession(plan, script, scale, journal, driver, console, rubric)
-    session.short_batch_s = short_batch_s
     if server_driver is not None:
         server_driver.perform_line = partial(_perform_from_shell, session, TextPrompt(session, spec, plan))
     if measured is not None:

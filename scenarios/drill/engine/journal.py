@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Sequence
+from math import inf
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -20,6 +21,7 @@ from scenarios.drill.engine.log import REPEAT_LABEL, DrillLog, Pause, Remark, is
 from scenarios.drill.engine.plan import Batch, Plan
 from scenarios.drill.engine.questions import Question
 from scenarios.drill.engine.recovery import clean_streak_start_s
+from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
 
@@ -36,6 +38,8 @@ class Journal:
         observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
         host_actor: The actor of the actions that are typed on the host; "" in a solo drill.
         paged: Set once the first alert has fired.
+        failed_s: The latest time at which the service was seen to fail, by an alert or by a single request.
+        repair_due_s: When the repair crew of a lab drill will have finished.
         is_host_overloaded: Returns whether the host has been overloaded for most of the running batch.
     """
 
@@ -54,6 +58,8 @@ class Journal:
         self.questions: list[Question] = []
         self.host_actor = ""
         self.paged = asyncio.Event()
+        self.failed_s = -inf
+        self.repair_due_s = -inf
         self.is_host_overloaded: Callable[[], bool] = lambda: False
         self._began_s = time.monotonic()
         self._pauses: list[Pause] = []
@@ -89,6 +95,20 @@ class Journal:
     def recovered(self) -> bool:
         """Whether enough consecutive batches were clean to resolve the incident."""
         return clean_streak_start_s(self.valid_affected_batches) is not None
+
+    @property
+    def changed_s(self) -> float:
+        """The latest time at which the trainee or an instructor may have changed the service."""
+        times_s = [remark.at_s for remark in self.remarks if remark.kind == "inject"]
+        for record in self.actions:
+            if record.can_change_servers:
+                times_s.append(record.ended_s or self.now_s())
+            elif record.action.verb in (Verb.MITIGATE, Verb.RESTART):
+                times_s.append(record.at_s)
+        return max([self.repair_due_s, *times_s])
+
+    def report_failure(self) -> None:
+        self.failed_s = self.now_s()
 
     @property
     def progress(self) -> str:
@@ -134,6 +154,7 @@ class Journal:
         is labeled as a page.
         """
         self.alerts.append(replace(alert, at_s=self.now_s()))
+        self.report_failure()
         label = REPEAT_LABEL if is_repeat_alert(self.alerts[-1], self.alerts, self.batches) else "PAGE"
         self.announce(f"{label}  {alert.name}: {alert.message}")
         self.paged.set()

@@ -95,6 +95,11 @@ class Plan(msgspec.Struct, frozen=True):
     def baseline_batches(self) -> int:
         return sum(not batch.affected for batch in self.batches)
 
+    def add_batch(self) -> Plan:
+        """Return the plan with one more affected batch."""
+        number = len(self.batches) + 1
+        return replace(self, batches=(*self.batches, Batch(number, crc32(f"{self.seed}/{number}".encode()), True)))
+
     def ordered_settings(self, spec: IncidentSpec) -> tuple[SettingSpec, ...]:
         """Return the settings that the trainee can change, with the settings and their values shuffled by seed."""
         rng = random.Random(f"{self.seed}/{self.slug}/settings")

@@ -32,10 +32,11 @@ RESUMABLE_S = 600.0  # how long an interrupted drill can be resumed
 
 
 class ResumeState(msgspec.Struct, frozen=True):
-    """The state needed to resume a drill, besides its log: the time scale and the baseline of each alert's metric."""
+    """The state needed to resume a drill, besides its log: the time scale, each alert's baseline and the pace."""
 
     scale: float
     alert_baselines: dict[str, float] = msgspec.field(name="quiet")
+    is_responsive: bool = False
 
 
 class Checkpoint(SavedDrill, frozen=True):

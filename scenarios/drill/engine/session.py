@@ -15,8 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -36,6 +35,13 @@ from scenarios.drill.engine.recovery import is_recovery_hidden
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.engine.team import Member, Team
+from scenarios.drill.engine.waits import (
+    Awaited,
+    Wait,
+    estimate_batch_end_s,
+    find_incident_wait,
+    find_steady_wait,
+)
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.trainee.actions import (
@@ -52,6 +58,11 @@ from scenarios.drill.trainee.observations import AlertState, BatchObservation, C
 from scenarios.records.outcome import AlertFired
 
 ALERT_DELAY_S = 8.0  # most alerts fire within this time after the incident begins
+# The usual times until the first batch, on an idle host.
+LAB_STARTUP_S = 4.0
+SERVERS_STARTUP_S = 10.0
+WAIT_POLL_INTERVAL_S = 0.5
+SAVED_TIME_MIN_S = 0.5  # less is the jitter of the timers
 MEMBER_ACTIONS_MAX = 500  # per responder in a team drill, not counting the commander's final `resolve`
 
 
@@ -70,7 +81,7 @@ class DrillSession:
         are_settings_a_fix: Returns whether the given settings are known to fix the incident. If a batch fails despite
             such settings, the session checks whether the host was short of CPU time.
         scale: The present time scale. It is never below the one that the drill started with.
-        short_batch_s: The length of a baseline batch if the baseline is shortened, and otherwise 0.
+        pace: Decides when the batches start and end.
         is_rerunning_unmitigated: Whether the unmitigated rerun has started.
         was_ended_early: Whether `end_early` cut the drill short.
         rules_version: The version of the scoring rules: 2 if an earlier release could have run this drill and script,
@@ -104,7 +115,8 @@ class DrillSession:
         self._may_start_batch = asyncio.Event()  # cleared while the drill is paused
         self._may_start_batch.set()
         self.interactive = False
-        self.short_batch_s = 0.0
+        self.pace = console.pace
+        self._saved_s = 0.0  # the trainee's time that short batches have left over; negative after adding a batch
         self.load_probes = LoadProbes()
         self._load_samples = LoadSamples()  # of the latest batch
         self.are_settings_a_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
@@ -125,18 +137,21 @@ class DrillSession:
                 script_task = tasks.create_task(self._run_script())
                 batches_task = tasks.create_task(self._run_batches(script_task))
                 end_task = tasks.create_task(self._end_requested.wait())
+                endings = [batches_task, end_task]
+                if self.pace.is_responsive:
+                    endings.append(tasks.create_task(self._announce_waits_until_resolved()))
                 try:
-                    await asyncio.wait((batches_task, end_task), return_when=asyncio.FIRST_COMPLETED)
-                    self.was_ended_early = not batches_task.done()
+                    ended, _ = await asyncio.wait(endings, return_when=asyncio.FIRST_COMPLETED)
+                    self.was_ended_early = ended == {end_task}
                 finally:
                     self._has_ended = True
-                    for task in (script_task, batches_task, end_task):
+                    for task in (script_task, *endings):
                         task.cancel()
+            self._journal.is_batch_running = False
             self._driver.finish()
             if self.servers is not None:
                 await self.servers.conclude(inspects=not self.was_ended_early)
             if self.was_ended_early:
-                self._journal.is_batch_running = False
                 return self.log()
             if self._driver.needs_unmitigated_rerun:
                 self.is_rerunning_unmitigated = True
@@ -153,6 +168,7 @@ class DrillSession:
         self._journal.restore(checkpoint.log, self._plan, observations)
         self.rules_version = checkpoint.log.rules_version
         self._rubric = checkpoint.log.rubric
+        self.pace.is_responsive = checkpoint.resume_state.is_responsive
         if checkpoint.log.members:
             self.team = Team(checkpoint.log.members)
         self._console.restore_from_journal()
@@ -160,7 +176,8 @@ class DrillSession:
 
     def build_resume_state(self) -> ResumeState | None:
         """Return the state, besides the log, that is needed to resume the drill; None if it cannot be resumed."""
-        return self._driver.build_resume_state() if self.interactive else None
+        state = self._driver.build_resume_state() if self.interactive else None
+        return None if state is None else replace(state, is_responsive=self.pace.is_responsive)
 
     def log(self, unmitigated_violations: int | None = None) -> DrillLog:
         """Build the `DrillLog` so far. `unmitigated_violations` defaults to the violation count of the worst batch."""
@@ -217,7 +234,9 @@ class DrillSession:
 
     async def _run_batches(self, script_task: asyncio.Task[None]) -> None:
         completed = self.batches[-1].number if self.batches else 0
-        for batch in self._plan.batches[completed:]:
+        while completed < len(self._plan.batches):
+            batch = self._plan.batches[completed]
+            completed += 1
             began_s = time.monotonic()
             for action in self._script:
                 if action.batch == batch.number:
@@ -226,11 +245,32 @@ class DrillSession:
             if self._is_finished(script_task):
                 return
             await self._run_batch(batch)
-            if self._is_finished(script_task) or batch is self._plan.batches[-1]:
+            if self._is_finished(script_task):
+                return
+            due_s = began_s + self.batch_interval_s
+            if completed == len(self._plan.batches) and not self.pace.skips_gap():
                 return
             self._ask_question()
-            if batch.affected or not self.short_batch_s:
-                await self._wait_for_next_batch(began_s + self.batch_interval_s)
+            if not self.pace.skips_gap():
+                await self._wait_for_next_batch(due_s)
+            if batch.affected and self.pace.is_responsive:
+                self._keep_time_limit(due_s - time.monotonic())
+
+    def _keep_time_limit(self, saved_s: float) -> None:
+        """Add a batch if needed, so that starting the next one `saved_s` early does not shorten the drill."""
+        self._saved_s += max(0.0, saved_s)
+        if self._saved_s > SAVED_TIME_MIN_S:
+            self._saved_s -= self.batch_interval_s
+            self._plan = self._plan.add_batch()
+
+    async def _announce_waits_until_resolved(self) -> None:
+        """Announce the start of each wait, for the text prompt and the shell."""
+        announced = None
+        while not await _wait_for_any([self._console.resolved_event], WAIT_POLL_INTERVAL_S):
+            wait = self.wait
+            if wait is not None and wait.awaited != announced:
+                self._journal.announce(wait.describe())
+            announced = None if wait is None else wait.awaited
 
     def _ask_question(self) -> None:
         """Let the stakeholder ask a question, if the batch that has just ended prompts one."""
@@ -255,9 +295,12 @@ class DrillSession:
         return all(batch.clean or batch.ended_s <= request.at_s for batch in self._journal.valid_affected_batches)
 
     async def _wait_for_next_batch(self, until_s: float) -> None:
-        """Sleep until the next batch is due or the trainee resolves the incident."""
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self._console.resolved_event.wait(), max(0.0, until_s - time.monotonic()))
+        """Sleep until the next batch is due, the trainee resolves the incident, or a change ends the gap."""
+        events = [self._console.resolved_event]
+        if self.pace.is_responsive:
+            self._console.change_event.clear()
+            events.append(self._console.change_event)
+        await _wait_for_any(events, max(0.0, until_s - time.monotonic()))
 
     async def _run_batch(self, batch: Batch) -> None:
         """Run a batch, and retry it once if it has no valid result and the incident is still open."""
@@ -288,7 +331,7 @@ class DrillSession:
         """Run a batch while sampling the load on the host. Mark the result invalid if the load may have changed it."""
         if self.servers is not None:  # their timeouts are long, and the load may come from the trainee's commands
             return replace(await self._driver.run_batch(batch), scale=self.scale)
-        if self.short_batch_s and not batch.affected:  # one or two samples cannot show that the host is overloaded
+        if self.pace.short_baseline_batch_s and not batch.affected:  # one or two samples cannot show an overload
             return replace(await self._driver.run_batch(batch), scale=self.scale)
         samples = self._load_samples = LoadSamples()
         has_fix = batch.affected and self.are_settings_a_fix(self._driver.settings)
@@ -467,14 +510,53 @@ class DrillSession:
     @property
     def page_wait_s(self) -> float:
         """Roughly the longest time until the first page; 0 if it is overdue."""
+        journal = self._journal
         # Where the baseline's length varies, assume the longest: the trainee must find out when the incident began.
-        is_length_known = self.short_batch_s or self.servers is not None
+        is_length_known = self.pace.short_baseline_batch_s or self.servers is not None
         baseline_batches = self._plan.baseline_batches if is_length_known else BASELINE_BATCHES_MAX
-        interval_s = self.short_batch_s or self.batch_interval_s
+        interval_s = self.pace.short_baseline_batch_s or self.batch_interval_s
+        if self.pace.is_responsive and not self.pace.has_steady_traffic and self.batches:
+            interval_s = self.batches[0].ended_s - self.batches[0].began_s
         wait_s = baseline_batches * interval_s + ALERT_DELAY_S * self.scale
         if self.current_batch is not None and self.batch_began_monotonic_s:
-            wait_s -= (self.current_batch.number - 1) * interval_s + time.monotonic() - self.batch_began_monotonic_s
+            wait_s -= (self.current_batch.number - 1) * interval_s + self.now_s - journal.batch_offset_s
+        elif self.pace.has_steady_traffic:
+            startup_s = LAB_STARTUP_S if self.servers is None else SERVERS_STARTUP_S
+            wait_s += max(0.0, startup_s - self.now_s)
         return max(0.0, wait_s)
+
+    @property
+    def wait(self) -> Wait | None:
+        """What the trainee is waiting for after the page; None while the next step is the trainee's."""
+        journal = self._journal
+        if self.is_rerunning_unmitigated:
+            return Wait(Awaited.RERUN, estimate_batch_end_s(journal) - self.now_s, "about")
+        if self._has_ended or self.is_paused or not self.alerts:
+            return None
+        is_resolving = self.has_accepted_resolve
+        if self.pace.has_steady_traffic:
+            return find_steady_wait(journal, self.pace, self.batch_interval_s, is_resolving=is_resolving)
+        return find_incident_wait(journal, self.next_batch_in_s, is_resolving=is_resolving)
+
+    @property
+    def next_batch_in_s(self) -> float:
+        """Roughly the time until the next batch of an incident would apply a change that is made now."""
+        if not self.pace.is_responsive:
+            return self._interval_left_s
+        if not self._journal.is_batch_running:
+            return 0.0
+        return max(0.0, estimate_batch_end_s(self._journal) - self.now_s)
+
+    @property
+    def time_left_s(self) -> float:
+        """The time until the drill ends by itself."""
+        started = self.current_batch.number if self.current_batch is not None else 0
+        unstarted_s = (len(self._plan.batches) - started) * self.batch_interval_s
+        return max(0.0, self._interval_left_s + unstarted_s + self._saved_s)
+
+    @property
+    def _interval_left_s(self) -> float:
+        return max(0.0, self._journal.batch_offset_s + self.batch_interval_s - self.now_s)
 
     @property
     def batch_began_monotonic_s(self) -> float:
@@ -566,3 +648,14 @@ class DrillSession:
     def needs_unmitigated_rerun(self) -> bool:
         """Whether the drill will end with the unmitigated rerun."""
         return self._driver.needs_unmitigated_rerun
+
+
+async def _wait_for_any(events: Sequence[asyncio.Event], timeout_s: float) -> bool:
+    """Return whether one of the events is set within the timeout."""
+    waiters = [asyncio.ensure_future(event.wait()) for event in events]
+    try:
+        done, _ = await asyncio.wait(waiters, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for waiter in waiters:
+            waiter.cancel()
+    return bool(done)

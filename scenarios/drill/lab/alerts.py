@@ -79,6 +79,11 @@ class LabAlertMonitor:
         """The present state of each alert that has fired."""
         return tuple(self._tracker.states.values())
 
+    @property
+    def has_condition(self) -> bool:
+        """Whether the condition of any alert holds, even if it has not held long enough to fire."""
+        return bool(self._firing_since_us)
+
     def update_baseline(self, view: ClusterView) -> None:
         """Add the current latency and throughput to the baseline. Call this after `evaluate`."""
         if view.ops is not None and view.ops.p99_us:

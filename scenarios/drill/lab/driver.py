@@ -6,7 +6,7 @@ the leadership, or send a simulated repair crew. The fault lasts until one of th
 `LabDriver` implements the `Driver` protocol, which was designed for incidents that rerun a workload and check its
 results. The protocol's terms have these meanings in the lab:
 
-    batch           A fixed period of the cluster's operation. Each one is scored separately.
+    batch           A period of the cluster's operation. Each one is scored separately.
     violations      The seconds of a batch in which an alert was firing.
     setting change  A one-off operation. For example, `replace=n2` replaces the node n2.
 """
@@ -17,6 +17,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager
+from functools import partial
 from typing import Any
 
 from msgspec.structs import replace
@@ -29,9 +30,10 @@ from cluster.telemetry.events import OpsCounted
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec
 from scenarios.drill.engine.action_records import ActionOutcome, last_action, last_diagnosis
-from scenarios.drill.engine.batch_result import BatchResult
+from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
 from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY, EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.pace import Pace
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.setting_change import SettingChange
@@ -39,7 +41,7 @@ from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.causes import SLOW_LEADER
 from scenarios.drill.lab.faults import NODES, pick_fault
 from scenarios.drill.lab.observer import LabObserver
-from scenarios.drill.lab.operations import IDLE_VALUE
+from scenarios.drill.lab.operations import IDLE_VALUE, REPAIR_DURATION_S
 from scenarios.drill.lab.truth import build_ground_truth
 from scenarios.drill.scoring.ground_truth import GroundTruth, matches_detail
 from scenarios.drill.trainee.actions import DrillAction, Verb
@@ -49,11 +51,10 @@ from scenarios.spec.model import IncidentSpec
 
 LEADER_TIMEOUT_S = 20.0
 CLIENT_WARMUP_S = 2.0  # time for the clients to find the first leader
-SHORT_BASELINE_S = 6.0  # twice the window over which the alerts measure throughput
+QUIET_S = 1.0  # the alerts' conditions already cover several seconds
 LEADER_TRANSFER_ATTEMPTS_MAX = 5
 LEADER_TRANSFER_WAIT_S = 1.0
 FAULT_STEP_INTERVAL_S = 0.5  # between the steps of a fault that is injected gradually
-REPAIR_DURATION_S = 10.0  # how long a repair takes, whether or not the diagnosis is right
 RESTART_DOWNTIME = "300ms"
 
 
@@ -67,7 +68,7 @@ class LabDriver:
         observer: Turns the cluster's state into the logs and metrics that the trainee sees.
         monitor: Decides which alerts are firing.
         requires_faulty_nodes: Whether the repair crew needs the names of the faulty nodes as well as the root cause.
-        short_batch_s: The length of a baseline batch; 0 for the same length as other batches.
+        pace: Decides when a batch ends.
     """
 
     needs_unmitigated_rerun = False  # see `measure_unmitigated_violations`
@@ -82,7 +83,7 @@ class LabDriver:
         monitor: LabAlertMonitor,
         *,
         requires_faulty_nodes: bool = False,
-        short_batch_s: float = 0.0,
+        pace: Pace,
     ) -> None:
         self._spec = spec
         self._plan = plan
@@ -92,7 +93,7 @@ class LabDriver:
         self._monitor = monitor
         self._requires_faulty_nodes = requires_faulty_nodes
         self._batch_s = LEVELS[plan.level].batch_interval_s * scale
-        self._short_batch_s = short_batch_s
+        self._pace = pace
         self._fault = pick_fault(plan.seed)
         self._fault_injected = False
         self._is_running = False
@@ -129,7 +130,7 @@ class LabDriver:
 
     def observe(self, *, is_running: bool = False) -> BatchObservation:
         """Return what the trainee can see of the current batch. `is_running` is ignored."""
-        return self._observer.snapshot()
+        return replace(self._observer.snapshot(), impact=self._alerting_s)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return the logs and metrics of a completed batch."""
@@ -179,12 +180,18 @@ class LabDriver:
         baseline = self._journal.current_batch is None or not self._journal.current_batch.affected
         if baseline:
             self._monitor.update_baseline(self._view)
+        if self._monitor.has_condition:
+            self._journal.report_failure()
         if firing:
             self._firing_us += elapsed_us
         for alert in firing:
             if not baseline and alert.kind not in self._firing:
                 self._journal.page(AlertFired(alert.name, 0.0, alert.value, alert.message))
         self._firing = {alert.kind for alert in firing}
+
+    @property
+    def _alerting_s(self) -> int:
+        return round(self._firing_us / SECOND)
 
     # ---- batches
 
@@ -199,9 +206,13 @@ class LabDriver:
             await self._make_target_leader()
             fault_offset_s = round(time.monotonic() - began_s, 3)
             await self._inject_planned_fault()
-        is_short = self._short_batch_s and not batch.affected
-        length_s = self._short_batch_s if is_short else self._batch_s
-        await asyncio.sleep(max(0.0, began_s + length_s - time.monotonic()))
+        is_short = self._pace.short_baseline_batch_s and not batch.affected
+        length_s = self._pace.short_baseline_batch_s if is_short else self._batch_s
+        if self._pace.is_responsive and batch.affected:
+            is_clean = partial(self._is_clean_since, ops_before)
+            await self._pace.wait_for_batch_end(batch, self._journal.batch_offset_s, length_s, is_clean)
+        else:
+            await asyncio.sleep(max(0.0, began_s + length_s - time.monotonic()))
         succeeded_per_s = self._measure_throughput(ops_before)
         if is_short:  # such batches are too noisy to compare with each other, so they form one measurement
             self._first_ops = self._first_ops or ops_before
@@ -209,7 +220,7 @@ class LabDriver:
         elif not batch.affected:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
         observation = self._observations[batch.number] = self._observer.snapshot()
-        alerting_s = round(self._firing_us / SECOND)
+        alerting_s = self._alerting_s
         # The throughput relative to the best batch before the fault.
         served_share = round(min(1.0, succeeded_per_s / max(1e-9, self._baseline_per_s)), 3)
         truth = (
@@ -230,6 +241,9 @@ class LabDriver:
             served=served_share,
             truth=truth,
         )
+
+    def _is_clean_since(self, ops_before: OpsCounted | None) -> bool:
+        return not self._alerting_s and self._measure_throughput(ops_before) >= SERVED_MIN * self._baseline_per_s
 
     def _measure_throughput(self, before: OpsCounted | None) -> float:
         """Return the successful requests per second since the report `before`."""
@@ -285,6 +299,7 @@ class LabDriver:
             )
         nodes = detail.action.argument if detail is not None else ""
         self._repairs_in_progress.add(len(actions))
+        self._journal.repair_due_s = self._journal.now_s() + REPAIR_DURATION_S * self._scale
         self._run_in_background(self._repair(diagnosis.action, nodes, len(actions)))
         return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
 

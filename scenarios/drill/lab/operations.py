@@ -11,6 +11,7 @@ from scenarios.spec.model import SettingSpec
 
 IDLE_VALUE = "no"  # the value that an operation's setting always shows, because it stores nothing
 REPAIR = "repair=yes"
+REPAIR_DURATION_S = 10.0  # how long a repair takes, whether or not the diagnosis is right
 
 
 def build_operation_settings() -> tuple[SettingSpec, ...]:

@@ -53,6 +53,10 @@ class ServerAlertMonitor:
         """Return whether a probe's alert is firing, or cleared at or after `at_s`."""
         return self._is_probe_firing(name) or any(period.ended_s >= at_s for period in self.list_periods(name))
 
+    def has_probe_failed(self, name: str) -> bool:
+        """Return whether the latest run of a probe failed, even if its alert does not fire yet."""
+        return name in self._findings
+
     def _is_probe_firing(self, name: str) -> bool:
         return name in self._findings and self._probe_failures[name][-1].failed >= PROBE_FAILURES_MIN
 

@@ -140,6 +140,11 @@ class Application:
         """Describe the harm that the responder has done to the application, or return ""."""
         return self.deployment.find_weakened() if self.is_up else _STOPPED
 
+    @property
+    def has_overdue_request(self) -> bool:
+        """Whether a request in progress has already missed the objective."""
+        return any(self._clock() - request.sent_s > LATENCY_MAX_S for request in self._in_progress.values())
+
     # ---- requests
 
     async def run(self, rng: random.Random) -> None:

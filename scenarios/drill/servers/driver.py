@@ -28,6 +28,7 @@ from cluster.text.escaping import escape_line
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import EffectText, ResultCallback
 from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.pace import Pace
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.recovery import first_recovery_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
@@ -64,10 +65,11 @@ LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment afte
 AUDIT_PATIENCE_S = 5.0  # the final audit ends after this long without progress
 RECOVERED_AUDIT_PATIENCE_S = 20.0  # a stall of the host must not cost a good repair its score
 OUTPUT_LINES_MAX = 20
+SHORT_BATCH_REQUESTS_MIN = 20  # 2 s of traffic; with fewer, the host has stalled, and the batch shows too little
 
 
 class ServerDriver:
-    """Implements `Driver` and `Servers`. A batch lasts `batch_s`, but the first affected one awaits the page.
+    """Implements `Driver` and `Servers`. A full batch lasts `batch_s`, but the first affected one awaits the page.
 
     Attributes:
         perform_line: Performs a console command that is typed in a shell, such as `ack`, and returns the reply.
@@ -76,8 +78,14 @@ class ServerDriver:
     needs_unmitigated_rerun = False
 
     def __init__(
-        self, drill: ServerDrill, batch_s: float, journal: Journal, script: Sequence[DrillAction] = ()
+        self,
+        drill: ServerDrill,
+        batch_s: float,
+        journal: Journal,
+        script: Sequence[DrillAction] = (),
+        pace: Pace | None = None,
     ) -> None:
+        self._pace = pace or Pace(journal)
         self._drill = drill
         self._script = script
         self._passwords = drill.list_passwords()
@@ -191,6 +199,8 @@ class ServerDriver:
         while True:
             self._observer.read_logs(self._lab.view, self._journal.now_s())
             self._commands.poll()
+            if self._application.has_overdue_request or self._monitor.has_probe_failed(self.cause.alert):
+                self._journal.report_failure()
             due_s = self._journal.now_s() + POLL_INTERVAL_S
             await asyncio.sleep(POLL_INTERVAL_S)
             if self._journal.now_s() - due_s >= HOST_STALL_MIN_S:
@@ -211,6 +221,8 @@ class ServerDriver:
         request = request._replace(is_server_stopped=bool(stopped) or not self._application.is_up)
         self._observer.add_request(request)
         self._monitor.add(request)
+        if request.has_failed:
+            self._journal.report_failure()
         if self._injection_s[1] < inf:  # a repair must not race the injection
             for alert in self._monitor.evaluate(self._ledger.lost_count):
                 self._journal.page(alert)
@@ -427,9 +439,11 @@ class ServerDriver:
         """Spread the harmless changes that precede the trigger over the baseline."""
         texts = plan_changes(self._drill).earlier
         rng = random.Random(f"{self._drill.seed}/change times")
-        share_s = BASELINE_BATCHES * self._batch_s / max(1, len(texts))
+        short_s = self._pace.short_baseline_batch_s
+        share_s = BASELINE_BATCHES * min(short_s or inf, self._batch_s) / max(1, len(texts))
+        margin = 0.3 if short_s else 0.1  # not at the edges, where two changes would share a time
         for text in texts:
-            wait_s = rng.uniform(0.1, 0.9) * share_s  # not at the edges, where two changes would share a time
+            wait_s = rng.uniform(margin, 1 - margin) * share_s
             await asyncio.sleep(wait_s)
             self._log_change(text)
             await asyncio.sleep(share_s - wait_s)
@@ -473,13 +487,17 @@ class ServerDriver:
     async def run_batch(self, batch: Batch) -> BatchResult:
         """Observe the application for one batch. It begins where the last one ended, to miss no request."""
         until_s = time.monotonic() + self._batch_s
+        started_s = self._journal.now_s()
         began_s = self._observer.began_s
         self._journal.batch_began_monotonic_s = time.monotonic() - (self._journal.now_s() - began_s)
         self._between_batches = None
         is_onset = batch.affected and self._injection_s[0] == inf
         if is_onset:
             await self._inject_cause()
-        await asyncio.sleep(until_s - time.monotonic())
+        if self._pace.is_responsive:
+            await self._pace.wait_for_batch_end(batch, started_s, self._batch_s, partial(self._is_clean, is_onset))
+        else:
+            await asyncio.sleep(until_s - time.monotonic())
         ended_s = self._journal.now_s()
         requests = self._observer.requests
         self._requests += requests
@@ -511,6 +529,15 @@ class ServerDriver:
             host_overloaded=not (is_onset or truth.alert) and self._is_spoiled_by_stalls(requests, failed),
             is_outage_edge=verdict == "FAIL" and meets_objective and not truth.alert,
         )
+
+    def _is_clean(self, is_onset: bool) -> bool:
+        """Return whether the running batch would be clean if it ended now."""
+        requests = self._observer.requests
+        if is_onset or len(requests) < SHORT_BATCH_REQUESTS_MIN:
+            return False
+        if self._monitor.has_fired_since(self.cause.alert, self._observer.began_s):
+            return False
+        return self._judge(requests, [request for request in requests if request.has_failed]) == "PASS"
 
     def _is_spoiled_by_stalls(self, requests: list[Request], failed: list[Request]) -> bool:
         """Return whether a batch misses the objective only through requests during which the host stalled."""

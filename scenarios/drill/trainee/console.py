@@ -21,6 +21,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.changes import hide_original_values, hide_unlisted_releases, list_changes
 from scenarios.drill.engine.driver import DeferredEffect, Driver, Servers
 from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.pace import Pace
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.questions import parse_answer
 from scenarios.drill.engine.recovery import is_resolve_accepted
@@ -41,13 +42,21 @@ class Console:
     Attributes:
         servers: Set only in a server drill.
         has_accepted_resolve: Whether the trainee's last `resolve` command was accepted.
-        resolved_event: Wakes the session if the incident is resolved while it waits for the next batch.
+        resolved_event: Set if the incident is resolved at once, without waiting for the result of a batch.
+        change_event: Set by each change of a setting, and by each restart.
         load_batch: Loads a completed batch's log lines. A UI that caches them sets this to avoid reading the files.
     """
 
     def __init__(
-        self, journal: Journal, driver: Driver, hints: Sequence[str], plan: Plan, servers: Servers | None = None
+        self,
+        journal: Journal,
+        driver: Driver,
+        hints: Sequence[str],
+        plan: Plan,
+        servers: Servers | None = None,
+        pace: Pace | None = None,
     ) -> None:
+        self.pace = pace or Pace(journal)
         self.servers = servers
         self._plan = plan
         self._journal = journal
@@ -55,6 +64,7 @@ class Console:
         self._hints = hints
         self.has_accepted_resolve = False
         self.resolved_event: asyncio.Event = asyncio.Event()
+        self.change_event: asyncio.Event = asyncio.Event()
         self.load_batch: Callable[[BatchResult], BatchObservation] | None = None
 
     @property
@@ -115,6 +125,7 @@ class Console:
             if isinstance(record.result, DeferredEffect):
                 record = replace(record, result=str(record.result), outcome=ActionOutcome.DEFERRED)
             self._journal.add_action(replace(record, actor=actor or UNSET))
+            self.change_event.set()
             return record.result
         effect = ""
         if action.verb == Verb.ANSWER:
@@ -305,7 +316,7 @@ class Console:
         if not self._journal.recovered:
             return "pending: the service must stay healthy a little longer"
         comparison = f"; {RERUN_NOTICE}" if self._driver.needs_unmitigated_rerun else ""
-        if self._journal.is_batch_running:
+        if self._journal.is_batch_running and not self.pace.may_drop_batch():
             return f"pending: waiting for the current requests to confirm recovery{comparison}"
         self.resolved_event.set()
         return f"incident resolved{comparison}"

@@ -47,6 +47,7 @@ from tui.cli.user_paths import drills_home, effects_home
 if TYPE_CHECKING:
     from scenarios.drill.engine.plan import Plan
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
+    from scenarios.drill.servers.definition import ServerDrill
     from scenarios.drill.trainee.actions import DrillAction
     from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions
@@ -81,6 +82,10 @@ _RULES_HELP = (
     "Version of the scoring rules.  [default: 3; 2 for a script without `answer` and `rollback` on the original cause, "
     "so that it keeps its score]"
 )
+_PACE_HELP = (
+    "A responsive drill shortens the waits for the page and for a recovery. At the fixed pace, batches start at equal "
+    "intervals.  [default: responsive; fixed with --script, --batches, or a causes file that does not set `pace`]"
+)
 _OUT_HELP = (
     "Also write the result to FILE as JSON, for `faultline drills FILE`. If FILE exists, its content is kept in a "
     "numbered backup file."
@@ -95,12 +100,13 @@ _OPTION_GROUPS = {
     "Responding": "--lines --shell --script",
     "Results": "--name --out --json --rules --runs",
     "Teams": f"--join {SHARE_FLAGS} --responders",
-    "Service": "--batches --scale --backend --metrics",
+    "Service": "--batches --pace --scale --backend --metrics",
 }
 
 EPILOG = """\
-A service processes a batch of requests every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy
-and set the baseline. The incident then affects every batch until you mitigate it.
+A service processes a batch of requests every 20 s (30 s at level 1, 15 s at level 3), or sooner if you are waiting for
+its result. The first batches are healthy and set the baseline. The incident then affects every batch until you mitigate
+it.
 
 In a terminal you respond from the on-call console (or a text prompt, with --lines). To automate the response, use
 --script. This example is for the incident that `faultline new` creates:
@@ -151,6 +157,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     help="Maximum drill length, in batches of requests.  [default: 24, 30 or 36, depending on --level; "
     "twice that with --servers]",
 )
+@click.option("--pace", type=click.Choice(("responsive", "fixed")), help=_PACE_HELP)
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
 @click.option("--servers", metavar="SYSTEM|FILE", shell_complete=complete(list_systems, files=True), help=_SERVERS_HELP)
 @click.option("--shell", is_flag=True, help="Open a shell in the --servers drill that runs in another terminal.")
@@ -187,6 +194,7 @@ def command(
     cause: str,
     level: int,
     batches: int | None,
+    pace: str | None,
     lab: bool,
     servers: str | None,
     shell: bool,
@@ -302,12 +310,20 @@ def command(
         rules_version=rules,
         servers=server_drill,
         has_short_baseline=is_first_drill,
+        is_responsive=(pace or _choose_pace(server_drill, is_timed=bool(script or batches))) == "responsive",
     )
     if share is not None:
         return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
     return _run_solo_drill_and_report(
         options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json
     )
+
+
+def _choose_pace(servers: ServerDrill | None, *, is_timed: bool) -> str:
+    """Return the default pace. A script's times, and a number of batches, were chosen for the fixed one."""
+    if is_timed:
+        return "fixed"
+    return "responsive" if servers is None else servers.file.pace
 
 
 def _select_servers(slug: str, servers: str | None) -> tuple[str, str | None]:

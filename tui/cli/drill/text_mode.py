@@ -58,6 +58,7 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
         options.blind,
         options.servers,
         options.has_short_baseline,
+        options.is_responsive,
     )
     session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
     session.interactive = interactive

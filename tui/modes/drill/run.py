@@ -90,7 +90,8 @@ class DrillOptions(msgspec.Struct, frozen=True):
         team: The participants of a team drill; None for a solo drill.
         rules_version: The version of the scoring rules, or None for the session's default.
         servers: For a server drill, the definition from which `spec` was built.
-        has_short_baseline: Whether a lab drill shortens its baseline, so that the page comes sooner.
+        has_short_baseline: Whether a lab drill shortens its baseline even at the fixed pace.
+        is_responsive: Whether the drill keeps pace with the trainee; see `scenarios.drill.engine.pace`.
     """
 
     spec: IncidentSpec
@@ -114,6 +115,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     rules_version: int | None = None
     servers: ServerDrill | None = None
     has_short_baseline: bool = False
+    is_responsive: bool = False
 
     def save_result(self, log: DrillLog, stop_reason: str = "") -> SavedDrill:
         """Score a drill, pass it to `on_finished`, and add it to the history."""
@@ -181,6 +183,7 @@ class DrillRun:
             options.blind,
             options.servers,
             options.has_short_baseline,
+            options.is_responsive,
         )
         session.interactive = True
         session.rules_version = options.rules_version or session.rules_version

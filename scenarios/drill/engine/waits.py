@@ -1,0 +1,91 @@
+"""Says what the trainee of a drill is waiting for after the page, and for how long.
+
+Invariant: a wait follows only from what the trainee has done and can see. It is the same for every cause, and for a
+right and a wrong repair. So the wait for a recovery assumes full batches, and may end early.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from math import ceil
+from typing import Literal
+
+import msgspec
+
+from scenarios.drill.engine.action_records import ActionOutcome
+from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.pace import Pace
+from scenarios.drill.engine.recovery import RECOVERY_BATCHES, final_clean_streak
+
+
+class Awaited(StrEnum):
+    REPAIR = "repair crew at work"
+    CHANGE = "applying the change"
+    EFFECT = "measuring the effect"
+    RECOVERY = "confirming recovery"
+    RERUN = "running without mitigations"
+
+
+class Wait(msgspec.Struct, frozen=True):
+    """A countdown. `precision` qualifies `remaining_s`, which is negative once an estimate has run out."""
+
+    awaited: Awaited
+    remaining_s: float
+    precision: Literal["", "about", "up to"] = ""
+
+    @property
+    def duration(self) -> str:
+        """The remaining time, such as `up to 37 s`."""
+        if self.remaining_s <= 0:
+            return "a moment"
+        return f"{self.precision} {ceil(self.remaining_s)} s".lstrip()
+
+    def describe(self) -> str:
+        return f"{self.awaited}: {self.duration}"
+
+
+def find_steady_wait(journal: Journal, pace: Pace, interval_s: float, *, is_resolving: bool) -> Wait | None:
+    """Return the wait in a lab or server drill."""
+    now_s = journal.now_s()
+    if now_s < journal.repair_due_s:
+        return Wait(Awaited.REPAIR, journal.repair_due_s - now_s)
+    if not pace.is_quiet or (journal.recovered and not is_resolving):
+        return None
+    remaining_s = journal.batch_offset_s + interval_s - now_s
+    if journal.recovered:
+        return Wait(Awaited.RECOVERY, remaining_s, "up to")
+    clean = final_clean_streak(journal.valid_affected_batches)
+    if pace.has_batch_failures:  # the running batch may not count
+        remaining_s += RECOVERY_BATCHES * interval_s
+    elif clean and clean[-1] is journal.batches[-1]:  # count on, without revealing whether that batch was short
+        remaining_s = max(remaining_s, clean[0].began_s + RECOVERY_BATCHES * interval_s - now_s)
+    else:
+        remaining_s += (RECOVERY_BATCHES - 1) * interval_s
+    return Wait(Awaited.RECOVERY, remaining_s, "up to")
+
+
+def find_incident_wait(journal: Journal, next_batch_in_s: float, *, is_resolving: bool) -> Wait | None:
+    """Return the wait in an incident drill, where a change has no result until a batch has run with it."""
+    deferred = [record for record in journal.actions if record.outcome == ActionOutcome.DEFERRED]
+    if deferred and deferred[-1].at_s >= journal.batch_offset_s:
+        return Wait(Awaited.CHANGE, next_batch_in_s, "about")
+    if journal.recovered and not is_resolving:
+        return None
+    if journal.is_batch_running:
+        result_in_s = estimate_batch_end_s(journal) - journal.now_s()
+    else:
+        result_in_s = next_batch_in_s + estimate_batch_s(journal)
+    if final_clean_streak(journal.valid_affected_batches):
+        return Wait(Awaited.RECOVERY, result_in_s, "about")
+    if journal.is_batch_running and journal.batches and journal.changed_s >= journal.batches[-1].began_s:
+        return Wait(Awaited.EFFECT, result_in_s, "about")
+    return None
+
+
+def estimate_batch_s(journal: Journal) -> float:
+    """Return how long an incident's batch will run: as long as the last one. Return 0 before the first has ended."""
+    return next((batch.ended_s - batch.began_s for batch in reversed(journal.batches)), 0.0)
+
+
+def estimate_batch_end_s(journal: Journal) -> float:
+    return journal.batch_offset_s + estimate_batch_s(journal)
