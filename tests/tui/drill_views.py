@@ -78,20 +78,22 @@ STARTING = DrillView(
     service=describe_service(CARD.drill.service, [seen("broken")]),
     detail_question=build_rubric(CARD, PLAN.level).detail_question,
     objective=CARD.report.goal,
-    batches_max=24,
     impact_unit=CARD.drill.impact.many,
     hint_cost=4,
     settings=SETTINGS,
     root_causes=PLAN.choice_texts,
 )
 QUIET = replace(STARTING, batches=batches("✓✓"), now_s=33.0, next_batch_in_s=7.0)
-PAGING = replace(STARTING, batches=batches("✓✓▸"), now_s=46.0, pages=(PAGED,), alerts=(FIRING,))
-ACKNOWLEDGED = replace(PAGING, batches=batches("✓✓✖"), now_s=52.0, next_batch_in_s=8.0, acknowledged_s=50.0)
+PAGING = replace(STARTING, batches=batches("✓✓▸"), now_s=46.0, time_left_s=434.0, pages=(PAGED,), alerts=(FIRING,))
+ACKNOWLEDGED = replace(
+    PAGING, batches=batches("✓✓✖"), now_s=52.0, time_left_s=428.0, next_batch_in_s=8.0, acknowledged_s=50.0
+)
 INVESTIGATING = replace(ACKNOWLEDGED, severity=1, last_update="Investigating duplicate charges", update_age_s=1.0)
 MITIGATED = replace(
     INVESTIGATING,
     batches=batches("✓✓✖✖▸"),
     now_s=86.0,
+    time_left_s=394.0,
     diagnosis_index=PLAN.choice_texts.index(PLAN.root_cause),
     pins=PINS,
     pin_labels=dict.fromkeys(PINS, "0:44 w1"),
@@ -108,6 +110,7 @@ RECOVERED = replace(
     MITIGATED,
     batches=batches("✓✓✖✖✓✓"),
     now_s=124.0,
+    time_left_s=356.0,
     next_batch_in_s=16.0,
     recovered=True,
     alerts=(replace(FIRING, is_firing=False, current=0.0),),

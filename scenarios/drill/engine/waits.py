@@ -75,7 +75,8 @@ def find_incident_wait(journal: Journal, next_batch_in_s: float, *, is_resolving
         result_in_s = estimate_batch_end_s(journal) - journal.now_s()
     else:
         result_in_s = next_batch_in_s + estimate_batch_s(journal)
-    if final_clean_streak(journal.valid_affected_batches):
+    has_relapsed = journal.is_batch_running and journal.failed_s >= journal.batch_offset_s
+    if final_clean_streak(journal.valid_affected_batches) and not has_relapsed:
         return Wait(Awaited.RECOVERY, result_in_s, "about")
     if journal.is_batch_running and journal.batches and journal.changed_s >= journal.batches[-1].began_s:
         return Wait(Awaited.EFFECT, result_in_s, "about")

@@ -180,7 +180,8 @@ class LabDriver:
         baseline = self._journal.current_batch is None or not self._journal.current_batch.affected
         if baseline:
             self._monitor.update_baseline(self._view)
-        if self._monitor.has_condition:
+        # A brief condition is no failure, but an outage is not over while one holds.
+        if firing or (self._monitor.has_condition and not self._pace.is_quiet):
             self._journal.report_failure()
         if firing:
             self._firing_us += elapsed_us
@@ -243,7 +244,9 @@ class LabDriver:
         )
 
     def _is_clean_since(self, ops_before: OpsCounted | None) -> bool:
-        return not self._alerting_s and self._measure_throughput(ops_before) >= SERVED_MIN * self._baseline_per_s
+        if self._alerting_s or self._monitor.has_condition:
+            return False
+        return self._measure_throughput(ops_before) >= SERVED_MIN * self._baseline_per_s
 
     def _measure_throughput(self, before: OpsCounted | None) -> float:
         """Return the successful requests per second since the report `before`."""

@@ -6,11 +6,14 @@ detector's suspicion is correct.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Sequence
 from itertools import pairwise
 from statistics import median
 from typing import Final
+
+from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
@@ -32,7 +35,7 @@ _MESSAGE_BY_KIND: Final = {
     "SUSPECT": "peer suspected",
     "CLEAR": "peer recovered",
     "GAP": "pause detected",
-    "STALL": "disk stall",
+    "STALL": "slow write",
     "DOWN": "exited",
     "UP": "started",
     "READY": "ready",
@@ -55,6 +58,7 @@ PEER_RTT: Final = "peer RTT ms"
 REPLICATION_LAG: Final = "replication lag"
 CLIENT_LATENCY: Final = "p99 latency ms"
 _P99_METRIC = f"{CLIENTS} {CLIENT_LATENCY}"
+_STALL_WORDS = re.compile("disk (write )?stalled")
 _NS_PER_US = 1_000
 _STATUS_INTERVAL_S = 5
 
@@ -143,6 +147,10 @@ class LabObserver:
         # The text of a start or exit names the fault that caused it, which would reveal the root cause.
         text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
         self._append_line(line.node, f"{verb}: {text}", line.at_us, line.kind)
+        if line.kind == "STALL" or _STALL_WORDS.search(text):  # that is the diagnosis, but scripts pin these words
+            symptom = _STALL_WORDS.sub("fsync pending", text)
+            former_verb = "disk stall" if line.kind == "STALL" else verb
+            self._lines[-1] = replace(self._lines[-1], text=f"{verb}: {symptom}", raw_text=f"{former_verb}: {text}")
         self._counts[f"{line.node} {verb}"] += 1
 
     def _sample_metrics(self, view: ClusterView) -> None:
@@ -172,16 +180,19 @@ class LabObserver:
             counts[f"{CLIENTS} requests ok"] = view.ops.ok - self._succeeded_before
         roles = {state.node: state.role for state in recent_node_states(view)}
         gaps_s = {name: gap_us / SECOND for name, gap_us in self._longest_gap_us.items()}
-        processes = tuple(
-            ObservedProcess(name, node.process != "down", node.pid, 1, gaps_s.get(name, 0.0), roles.get(name, ""))
-            for name, node in view.nodes.items()
-        )
+        processes = []
+        for name, node in view.nodes.items():
+            silent_s = 0.0 if node.state is None else (view.now_us - node.state.at_us) / SECOND
+            is_up = node.process != "down"
+            processes.append(
+                ObservedProcess(name, is_up, node.pid, 1, gaps_s.get(name, 0.0), roles.get(name, ""), silent_s)
+            )
         files = tuple(sorted({f"trace/{name}" for name in view.nodes} | {line.file for line in self._lines}))
         lines = tuple(sorted(self._lines, key=lambda line: line.at_ns))
         began_ns = self._began_us * _NS_PER_US
         signals = _client_signals(self._op_samples)
         return BatchObservation(
-            began_ns, 0, lines, processes, dict(sorted(counts.items())), files, began_ns, signals=signals
+            began_ns, 0, lines, tuple(processes), dict(sorted(counts.items())), files, began_ns, signals=signals
         )
 
 

@@ -572,7 +572,9 @@ class ServerDriver:
         return self._monitor.states
 
     def observe(self, *, is_running: bool = False) -> BatchObservation:
-        return self._between_batches or self._observer.snapshot(self._lab.view, self._journal.now_s())
+        if self._between_batches is not None:
+            return self._between_batches
+        return self._observer.snapshot(self._lab.view, self._journal.now_s(), self._ledger.lost_count)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         return self._observations[batch.began_s]

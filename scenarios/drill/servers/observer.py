@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -22,12 +22,14 @@ from scenarios.drill.trainee.observations import (
     POOL_USE,
     BatchObservation,
     ObservedProcess,
+    Outcomes,
     Signal,
 )
 from scenarios.drill.trainee.signals import SignalMeter
 
 LINES_MAX = 1_000  # per process and batch in the console; the log files have every line
 LINE_CHARS_MAX = 500
+RECENT_S = 5.0  # as many seconds as the console's error rate covers
 _READ_BYTES_MAX = 1 << 20
 _LEVEL_PATTERNS: dict[Level, re.Pattern[str]] = {
     "ERROR": re.compile(r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|"level":"(error|fatal|panic)"| [EC] \| '),
@@ -58,6 +60,7 @@ class ServerObserver:
         self._log_dir = log_dir
         self._offsets = Counter[str]()
         self._logged_s: dict[str, float] = {}  # the time of each process's latest line
+        self._recent: deque[Request] = deque()  # even those of the previous batch
         self.hidden = ""
         self.begin_batch(0.0)
 
@@ -79,6 +82,9 @@ class ServerObserver:
 
     def add_request(self, request: Request) -> None:
         self.requests.append(request)
+        self._recent.append(request)
+        while self._recent[0].answered_s < request.answered_s - RECENT_S:
+            self._recent.popleft()
         self._meter.add_response(round(request.answered_s * NS), 1000 * request.latency_s, is_error=bool(request.error))
         level: Level = "INFO" if request.operation == "write" else "DEBUG"
         outcome = "ok"
@@ -155,7 +161,7 @@ class ServerObserver:
         text = format_for_console(text)
         self._lines.append(ObservedLine(round(at_s * NS), f"trace/{process}", text, level == "DEBUG", number, level))
 
-    def snapshot(self, view: ClusterView, at_s: float) -> BatchObservation:
+    def snapshot(self, view: ClusterView, at_s: float, missing_count: int = 0) -> BatchObservation:
         """Summarize the batch until `at_s`."""
         assert view.lab is not None
         processes = []
@@ -164,9 +170,11 @@ class ServerObserver:
             is_up = node.process != "down"
             gap_s = self._gap_s(server.name, at_s)
             role = next((each.role for each in view.traffic.counts.nodes if each.node == server.node), "")
-            processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, gap_s, role))
+            silent_s = at_s - self._logged_s[server.name]
+            processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, gap_s, role, silent_s))
         names = (APPLICATION, *(process.name for process in processes), *self._line_counts)
         began_ns = round(self.began_s * NS)
+        failed_s = [request.answered_s for request in self.requests if request.has_failed]
         return BatchObservation(
             began_ns=began_ns,
             lines=tuple(sorted(self._lines, key=lambda line: line.at_ns)),
@@ -176,7 +184,15 @@ class ServerObserver:
             setup_ns=began_ns,
             setup_s=self.began_s,
             signals=self._measure(began_ns, round(at_s * NS)),
+            impact=len(failed_s),
+            counted_s=at_s - self.began_s,
+            outcomes=Outcomes(self._measure_errors(), max(failed_s, default=0.0), missing_count),
         )
+
+    def _measure_errors(self) -> dict[str, float]:
+        totals = Counter(request.operation for request in self._recent)
+        errors = Counter(request.operation for request in self._recent if request.error)
+        return {operation: 100 * errors[operation] / total for operation, total in totals.items()}
 
     def _measure(self, began_ns: int, until_ns: int) -> tuple[Signal, ...]:
         signals = self._meter.measure(began_ns, until_ns)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import chain
 
 import msgspec
@@ -29,8 +29,9 @@ class LogGroup(msgspec.Struct, frozen=True):
 
     @property
     def origin(self) -> str:
-        """The process that logged the lines, or the service if several processes did."""
-        return self.latest.line.process if len(self.processes) == 1 else self.latest.line.service
+        """The process that logged the lines, or the service if several did. A sample always has its process."""
+        line = self.latest.line
+        return line.process if len(self.processes) == 1 or line.value is not None else line.service
 
     @property
     def search_phrase(self) -> str:
@@ -47,11 +48,20 @@ def group_lines(batch: int, observation: BatchObservation) -> tuple[LogGroup, ..
         LogGroup(
             len(lines),
             observation.at_s(lines[0]),
-            LogEntry(batch, observation.at_s(lines[-1]), lines[-1]),
+            LogEntry(batch, observation.at_s(lines[-1]), _pick_latest(lines)),
             frozenset(file.partition("/")[2] for file in {line.file for line in lines}),
         )
         for lines in by_pattern.values()
     )
+
+
+def _pick_latest(lines: Sequence[ObservedLine]) -> ObservedLine:
+    """Return the last line. Of a metric's simultaneous samples, return the highest, such as the lagging node's."""
+    last = lines[-1]
+    if last.value is None:
+        return last
+    simultaneous = [line for line in lines if line.at_ns == last.at_ns]
+    return max(simultaneous, key=lambda line: line.value or 0)
 
 
 def merge_groups(batches: Iterable[Iterable[LogGroup]]) -> list[LogGroup]:

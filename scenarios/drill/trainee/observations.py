@@ -94,6 +94,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
         longest_gap_s: The longest time without a log line, including the part of it before this batch; None if the
             process writes no log.
         role: The role that it reports, such as "leader"; "" for none.
+        silent_s: With steady traffic, the time since its last log line; otherwise None.
     """
 
     name: str
@@ -102,6 +103,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
     starts: int
     longest_gap_s: float | None
     role: str = ""
+    silent_s: float | None = None
 
 
 class Change(msgspec.Struct, frozen=True):
@@ -136,6 +138,20 @@ class Change(msgspec.Struct, frozen=True):
         return max(self.at_s, self.delayed_until_s)
 
 
+class Outcomes(msgspec.Struct, frozen=True):
+    """What has happened to the requests of a server drill's application.
+
+    Attributes:
+        error_percents: The share of the last few seconds' requests that had an error, by operation, such as "write".
+        failed_s: When the batch's last failed or slow request ended; 0 if it has none.
+        missing_count: The number of acknowledged orders that are known to be missing.
+    """
+
+    error_percents: dict[str, float] = {}
+    failed_s: float = 0.0
+    missing_count: int = 0
+
+
 class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     """Everything that the trainee can observe of one batch.
 
@@ -146,6 +162,8 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         setup_ns: When the batch was set up, on the same clock as the log lines.
         setup_s: The same moment, in seconds since the drill started.
         scale: The batch's time scale; 0 if it is unknown.
+        impact: With steady traffic, the batch's customer impact so far.
+        counted_s: The period that `counts` covers, if they grow with it; otherwise 0.
     """
 
     began_ns: int = 0
@@ -158,6 +176,9 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     setup_s: float = 0.0
     signals: tuple[Signal, ...] = ()
     scale: float = 0.0
+    impact: int = 0
+    counted_s: float = 0.0
+    outcomes: Outcomes = Outcomes()
 
     def signal(self, name: str) -> Signal | None:
         """Return the signal with this name, if the batch has it."""

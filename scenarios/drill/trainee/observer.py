@@ -64,7 +64,12 @@ _EVENT_NAMES = {
     "worker.holds_all": "all locks acquired",
 }
 # Display names of stored record fields, by incident slug. A log search also matches the stored name.
-_FIELD_NAMES = {"stale-config-read": {"asks": "first_endpoint", "told": "min_version"}}
+_FIELD_NAMES = {
+    "stale-config-read": {"asks": "first_endpoint", "told": "min_version"},
+    "lww-lost-update": {"round": "edit_round"},
+}
+# A history stores a request's operation in the field `f`, as Jepsen does. These are the display names of unclear ones.
+_OPERATION_NAMES = {"see": "read_profile", "look": "check_stock", "type": "keystroke"}
 _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
 _INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
@@ -116,8 +121,12 @@ class RunObserver:
     def _add_record(self, record: SourceRecord, number: int) -> None:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         is_periodic = record.kind in _PERIODIC_EVENTS
-        text = f"{verb} {_format_fields(record, self._field_names)}".strip()
-        raw_text = f"{verb} {_format_fields(record, {})}".strip() if self._field_names else text
+        text = raw_text = f"{verb} {_format_fields(record, {})}".strip()
+        if self._field_names:
+            text = f"{verb} {_format_fields(record, self._field_names)}".strip()
+        if record.folder == "history":
+            operation = str(record.line.get("f"))
+            text = text.replace(f" f={operation}", f" method={_OPERATION_NAMES.get(operation, operation)}", 1)
         self._lines.append(
             ObservedLine(
                 record.at_ns,

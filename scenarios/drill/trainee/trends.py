@@ -165,7 +165,7 @@ def event_trends(batches: Sequence[ObservedBatch]) -> list[EventTrend]:
             tuple(batch.observation.counts.get(name, 0) for batch in batches),
             # The counts of a running batch are incomplete, so only an excess is a deviation.
             max(0.0, _event_count_deviation(name, baseline, running)) or _event_count_deviation(name, baseline, last),
-            fmean(observation.counts.get(name, 0) for observation in baseline) if baseline else None,
+            fmean(_count_per_period(name, observation, last) for observation in baseline) if baseline else None,
         )
         for name in names
     ]
@@ -177,13 +177,25 @@ def _natural_sort_key(name: str) -> list[tuple[int, str]]:
     return [(int(part), "") if part.isdecimal() else (-1, part) for part in re.split(r"(\d+)", name)]
 
 
+def _count_per_period(event: str, observation: BatchObservation, other: BatchObservation | None) -> float:
+    """Return an event's count in `observation`, as if that batch had been as long as the `other`."""
+    count = observation.counts.get(event, 0)
+    if other is None or not other.counted_s or not observation.counted_s:
+        return count
+    return count * other.counted_s / observation.counted_s
+
+
 def _event_count_deviation(event: str, baseline: Sequence[BatchObservation], batch: BatchObservation | None) -> float:
     """Return the `EventTrend.deviation` of an event's count in `batch`."""
     if batch is None or len(baseline) < BASELINE_BATCHES_MIN:
         return 0.0
-    baseline_counts = [observation.counts.get(event, 0) for observation in baseline]
+    baseline_counts = [_count_per_period(event, observation, batch) for observation in baseline]
     count = batch.counts.get(event, 0)
     highest = max(baseline_counts)
     lowest = min(baseline_counts)
     spread = highest - lowest  # the margin of the normal range
+    shortest_s = min(observation.counted_s for observation in baseline)
+    if shortest_s and batch.counted_s and highest:
+        # The counts follow the traffic. One line more or less, at the edge of a batch, is scaled up too.
+        spread += _TOLERANCES[TRAFFIC][0] * highest + max(1.0, batch.counted_s / shortest_s)
     return (max(0, count - highest - spread) - max(0, lowest - spread - count)) / max(1, highest)

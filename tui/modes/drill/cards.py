@@ -15,11 +15,11 @@ from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC, ObservedProcess
 from scenarios.drill.trainee.trends import BatchState
 from scenarios.spec.drill import Component
-from tui.modes.drill.series import list_series
+from tui.modes.drill.series import find_failing_operation, list_series
 from tui.modes.drill.view import BatchView, DrillView
 from tui.widgets.cluster_picture.scene import Label, Node, label_role
 from tui.widgets.drawing.node_glyphs import node_glyph
-from tui.widgets.drawing.spans import count
+from tui.widgets.drawing.spans import count, format_number
 
 UNUSUAL_GAP_FACTOR = 3.0  # a silence is unusual from this multiple of the baseline's longest one
 UNUSUAL_GAP_MIN_S = 1.0  # a busy host causes shorter ones
@@ -56,13 +56,16 @@ def _report_present(view: DrillView) -> dict[str, ProcessReport]:
 def _report(view: DrillView, batches: Sequence[BatchView], from_s: float) -> dict[str, ProcessReport]:
     # An incident's batch starts its processes one by one. Until then, they keep their state from the previous batch.
     processes = {process.name: (process, batch) for batch in batches for process in batch.observation.processes}
-    usual = {process.name: process for batch in view.baseline_batches[:1] for process in batch.observation.processes}
+    # With steady traffic, a silence carries over from batch to batch, and a short one may be too short to show it all.
+    baseline = view.baseline_batches if view.has_steady_traffic else view.baseline_batches[:1]
+    by_gap = sorted((each for batch in baseline for each in batch.observation.processes), key=_get_gap_s)
+    usual = {process.name: process for process in by_gap}
     lines = _list_notable_lines(view, batches, from_s)
     reports = {}
     for name in (name for component in view.service.components for name in component.processes if name in processes):
         process, batch = processes[name]
         usual_gap_s = usual[name].longest_gap_s if name in usual else None
-        symptoms = (*_describe_process(process, usual_gap_s, batch), *_describe_lines(lines.get(name, ())))
+        symptoms = (*_describe_process(process, usual_gap_s, batch, view), *_describe_lines(lines.get(name, ())))
         if process.up:
             role = process.role if process.role in ("leader", "candidate") else "follower"
             state = "warn" if symptoms and role != "leader" else role
@@ -70,6 +73,10 @@ def _report(view: DrillView, batches: Sequence[BatchView], from_s: float) -> dic
             state = "dead" if view.has_steady_traffic or (name in usual and usual[name].up) else "observer"
         reports[name] = ProcessReport(process, usual_gap_s, state, symptoms)
     return reports
+
+
+def _get_gap_s(process: ObservedProcess) -> float:
+    return process.longest_gap_s or 0.0
 
 
 def _list_notable_lines(view: DrillView, batches: Sequence[BatchView], from_s: float) -> dict[str, list[ObservedLine]]:
@@ -86,8 +93,12 @@ def _list_notable_lines(view: DrillView, batches: Sequence[BatchView], from_s: f
     return lines
 
 
-def _describe_process(process: ObservedProcess, usual_gap_s: float | None, batch: BatchView) -> Iterator[Label]:
+def _describe_process(
+    process: ObservedProcess, usual_gap_s: float | None, batch: BatchView, view: DrillView
+) -> Iterator[Label]:
     gap_s = process.longest_gap_s
+    if process.silent_s is not None and batch is view.batches[-1]:  # a silence that has ended is no present symptom
+        gap_s = process.silent_s
     if process.up and usual_gap_s is not None and usual_gap_s <= USUAL_GAP_MAX_S * (batch.observation.scale or 1):
         if gap_s is None and batch.state != BatchState.RUNNING:
             yield Label(("no output",), "warn")
@@ -99,7 +110,10 @@ def _describe_process(process: ObservedProcess, usual_gap_s: float | None, batch
 def _describe_lines(lines: Sequence[ObservedLine]) -> Iterator[Label]:
     for kind, value in {line.kind: line.value for line in lines if line.kind in _GAUGE_FORMATS}.items():
         if value is not None and value >= GAUGE_MIN:
-            yield Label((_GAUGE_FORMATS[kind].format(value),), "warn")
+            text = _GAUGE_FORMATS[kind].format(value)
+            if text.endswith(" ms") and value >= 1_000:  # a narrow card would cut off the last digits
+                text = text.replace(f"{value:.0f} ms", f"{value / 1_000:.0f} s")
+            yield Label((text,), "warn")
     levels = Counter(line.level for line in lines)
     if levels["ERROR"]:
         yield Label((count(levels["ERROR"], "error"),), "bad")
@@ -111,7 +125,8 @@ def build_process_card(report: ProcessReport, component: Component, selected: st
     """Build the card of one server. Its role has the words of the component's description."""
     process = report.process
     leader, follower = ("PRIMARY", "replica") if "primary" in component.role else ("LEADER", "follower")
-    word = {"leader": leader, "follower": follower}.get(process.role, process.role or "up") if process.up else "DOWN"
+    words = {"leader": leader, "follower": follower, "precandidate": "pre-vote"}
+    word = words.get(process.role, process.role or "up") if process.up else "DOWN"
     role = label_role(report.glyph, (word,), report.state)
     notes = _list_notes(report)
     return Node(process.name, process.name, report.state, role, notes=notes, is_selected=process.name == selected)
@@ -146,11 +161,16 @@ def _list_notes(report: ProcessReport) -> tuple[Label, ...]:
 def build_client_card(view: DrillView, component: Component) -> Node:
     """Build the card of the component whose requests the charts measure. It has no process."""
     series = list_series(view)
-    symptoms = [
-        Label((text.format(each.format(each.value)),), "bad")
-        for name, direction, text in ((ERRORS, 1, "{} fail"), (LATENCY, 1, "p99 {}"), (TRAFFIC, -1, "only {}"))
-        if (each := series.get(name)) is not None and each.direction == direction
-    ]
+    symptoms = []
+    if missing := view.outcomes.missing_count:
+        symptoms.append(Label((f"{format_number(missing)} missing", f"{format_number(missing)} lost"), "bad"))
+    for name, direction, text in ((ERRORS, 1, "{} fail"), (LATENCY, 1, "p99 {}"), (TRAFFIC, -1, "only {}")):
+        if (each := series.get(name)) is not None and each.direction == direction:
+            wordings = [text.format(each.format(each.value))]
+            if name == ERRORS and (operation := find_failing_operation(view)):
+                is_total = view.outcomes.error_percents[operation] == 100
+                wordings = [f"{operation}s fail", f"no {operation}s" if is_total else wordings[0]]
+            symptoms.append(Label(tuple(wordings), "bad"))
     if not symptoms:
         return Node("", component.name, "follower", Label(("● ok" if series else "◌ starting",), "follower"))
     role = label_role("✖", symptoms[0].wordings, "bad")

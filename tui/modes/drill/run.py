@@ -40,8 +40,10 @@ from scenarios.drill.engine.plan import Plan
 from scenarios.drill.engine.recovery import clean_streak_start_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint
 from scenarios.drill.engine.session import DrillSession
+from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.engine.team import Member, Team
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.lab.operations import REPAIR, REPAIR_DURATION_S
 from scenarios.drill.report.history import load_all, save, score_and_save
 from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
@@ -61,7 +63,7 @@ from scenarios.drill.trainee.trends import BatchState
 from scenarios.run.runner import choose_seed
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from scenarios.spec.causes import RANDOM_CAUSE
-from scenarios.spec.model import IncidentSpec
+from scenarios.spec.model import IncidentSpec, SettingSpec
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.view import NO_DRILL, BatchView, DrillView, Hint, Page, ServiceSetting
@@ -333,7 +335,6 @@ class DrillRun:
     def _current_view(self) -> DrillView:
         session = self._session
         spec = self._options.spec
-        interval_s = session.batch_interval_s
         last_arguments = {record.action.verb: record.action.argument for record in session.actions}
         log = session.log()
         meter = ImpactMeter.for_drill(log, spec.drill)
@@ -349,11 +350,12 @@ class DrillRun:
             has_steady_traffic=session.servers is not None or spec.slug == LAB,
             has_operator=session.has_operator,
             final_step=session.servers.final_step if session.servers is not None else "",
-            batch_interval_s=interval_s,
+            batch_interval_s=session.batch_interval_s,
             scale=session.scale,
-            batches_max=len(self._plan.batches),
+            time_left_s=session.time_left_s,
             now_s=session.now_s,
-            next_batch_in_s=max(0.0, session.batch_began_monotonic_s + interval_s - time.monotonic()),
+            next_batch_in_s=session.next_batch_in_s,
+            wait=session.wait,
             page_wait_s=session.page_wait_s,
             batches=batches,
             impact_unit=meter.plural,
@@ -367,12 +369,7 @@ class DrillRun:
             acknowledged_s=next(
                 (action.at_s for action in session.actions if action.action.verb == Verb.ACKNOWLEDGE), None
             ),
-            settings=tuple(
-                ServiceSetting(
-                    setting.name, setting.help, session.visible_settings[setting.name], setting.values, setting.is_live
-                )
-                for setting in self._plan.ordered_settings(spec)
-            ),
+            settings=tuple(map(self._build_setting, self._plan.ordered_settings(spec))),
             root_causes=self._plan.choice_texts,
             diagnosis_index=self._diagnosis_index(),
             summary=last_arguments.get(Verb.NOTE, ""),
@@ -394,6 +391,13 @@ class DrillRun:
             is_rerunning_unmitigated=session.is_rerunning_unmitigated,
             failure=self._failure,
         )
+
+    def _build_setting(self, setting: SettingSpec) -> ServiceSetting:
+        session = self._session
+        is_repair = self._plan.slug == LAB and setting.name == setting_name(REPAIR)
+        duration_s = REPAIR_DURATION_S * session.scale if is_repair else 0.0
+        current = session.visible_settings[setting.name]
+        return ServiceSetting(setting.name, setting.help, current, setting.values, setting.is_live, duration_s)
 
     def _diagnosis_index(self) -> int | None:
         """Return the index of the latest diagnosis among the candidate root causes, or None."""

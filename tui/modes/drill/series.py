@@ -22,6 +22,7 @@ from tui.modes.drill.view import BatchView, DrillView
 
 IMPACT = "customer impact"
 PRESENT_SAMPLES = 5  # one per second; fewer would turn a single slow request into an incident
+LAST_SAMPLE_MAX_S = 3.0  # a longer time until the next batch is a pause
 
 
 class Series(NamedTuple):
@@ -58,6 +59,13 @@ def list_series(view: DrillView) -> dict[str, Series]:
         directions = tuple(int(batch.state == BatchState.IMPACTED) for batch in view.batches)
         trends.insert(0, SignalTrend(IMPACT, "", signals, directions, 0))
     return {trend.name: _build_per_batch(view, trend) for trend in trends}
+
+
+def find_failing_operation(view: DrillView) -> str:
+    """Return the operation, such as "write", if only that one has errors. The overall rate would understate them."""
+    percents = view.outcomes.error_percents
+    failing = [operation for operation, percent in percents.items() if percent]
+    return failing[0] if len(failing) == 1 < len(percents) else ""
 
 
 def _workload_start_s(batch: BatchView) -> float:
@@ -107,6 +115,7 @@ def _build_per_second(view: DrillView, trend: SignalTrend) -> Series:
 
 
 def _list_seconds(view: DrillView, trend: SignalTrend) -> Iterator[Sample]:
+    next_starts_s = {batch.began_s: following.began_s for batch, following in pairwise(view.batches)}
     for batch, signal, direction in zip(view.batches, trend.signals, trend.directions, strict=True):
         if signal is None or signal.value is None:
             continue
@@ -116,4 +125,8 @@ def _list_seconds(view: DrillView, trend: SignalTrend) -> Iterator[Sample]:
         for second, value in enumerate(signal.samples):
             if value is not None:
                 is_unusual = (value - midpoint) * direction > 0
-                yield Sample(start_s + second, value, _choose_style(trend, direction if is_unusual else 0, batch))
+                style = _choose_style(trend, direction if is_unusual else 0, batch)
+                # The lab does not sample a batch's last fraction of a second, which would look like a gap in traffic.
+                rest_s = next_starts_s.get(batch.began_s, 0.0) - start_s - second
+                is_last = second == len(signal.samples) - 1
+                yield Sample(start_s + second, value, style, rest_s if is_last and 1 < rest_s < LAST_SAMPLE_MAX_S else 1.0)

@@ -10,9 +10,10 @@ from itertools import takewhile
 import msgspec
 
 from scenarios.drill.engine.questions import Question
+from scenarios.drill.engine.waits import Wait
 from scenarios.drill.trainee.log_groups import LogGroup
 from scenarios.drill.trainee.log_lines import LogEntry
-from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
+from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change, Outcomes
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 from scenarios.spec.drill import ServiceOverview
@@ -69,13 +70,17 @@ class Hint(msgspec.Struct, frozen=True):
 
 
 class ServiceSetting(msgspec.Struct, frozen=True):
-    """A service setting with its current value. If `is_live`, a change also applies to the running batch."""
+    """A service setting with its current value. If `is_live`, a change also applies to the running batch.
+
+    `duration_s` is how long the change takes, if it is an operation that does not finish at once.
+    """
 
     name: str
     help: str
     current: str
     values: tuple[str, ...]
     is_live: bool
+    duration_s: float = 0.0
 
 
 class DrillView(ModeView, frozen=True):
@@ -93,10 +98,11 @@ class DrillView(ModeView, frozen=True):
     commander: str = ""  # in a team drill, the incident commander's name, unless that is this console's user
 
     batches: tuple[BatchView, ...] = ()
-    batches_max: int = 0
-    batch_interval_s: float = 20.0  # between batch starts
+    time_left_s: float = 0.0  # until the drill ends by itself
+    batch_interval_s: float = 20.0  # between batch starts, unless a result is awaited
     scale: float = 1.0  # the present time scale
-    next_batch_in_s: float = 0.0
+    next_batch_in_s: float = 0.0  # until a setting that is changed now would apply
+    wait: Wait | None = None  # what the trainee is waiting for, after the page
     impact_unit: str = "violations"  # a plural noun for `BatchView.impact`
     older_batch: BatchView | None = None  # an earlier batch that the trainee selected, with its log lines loaded
     search: SearchResult = SearchResult()  # the latest search of the completed batches
@@ -179,6 +185,16 @@ class DrillView(ModeView, frozen=True):
     def is_reply_due(self) -> bool:
         """Whether the next step for this console's user is to answer a stakeholder."""
         return bool(self.open_questions) and self.severity is not None and not self.commander
+
+    @property
+    def outcomes(self) -> Outcomes:
+        """The present results of a server drill's requests."""
+        return self.batches[-1].observation.outcomes if self.batches else Outcomes()
+
+    @property
+    def is_measuring_impact(self) -> bool:
+        """Whether an alert has fired, but no batch has ended with impact yet."""
+        return bool(self.pages) and all(batch.state != BatchState.IMPACTED for batch in self.batches)
 
     @property
     def is_alert_firing(self) -> bool:

@@ -61,7 +61,11 @@ def list_ground_truth(spec: IncidentSpec, log: DrillLog, view: DrillView) -> tup
     is_correct = view.diagnosis == log.plan.root_cause
     verdict = "correct" if is_correct else f"incorrect: {view.diagnosis}" if view.diagnosis else "none yet"
     onset_s = next((batch.began_s for batch in log.batches if batch.affected), None)
-    onset_s = log.plan.baseline_batches * view.batch_interval_s if onset_s is None else onset_s
+    if onset_s is None:  # the batches may be shorter than the interval, so estimate from the latest one
+        starts_s = [0.0, *(batch.began_s for batch in view.batches)]
+        interval_s = starts_s[-1] - starts_s[-2] if len(view.batches) > 1 else view.batch_interval_s
+        started = view.batches[-1].number if view.batches else 1
+        onset_s = starts_s[-1] + (log.plan.baseline_batches + 1 - started) * interval_s
     declared = f"SEV{view.severity}" if view.severity else "none"
     details = tuple(dict.fromkeys(detail for batch in log.batches for detail in batch.truth.details))
     accepted = format_accepted_details(details) if details else "not known until the incident has begun"

@@ -12,13 +12,15 @@ from scenarios.drill.trainee.actions import parse_action
 
 
 class Responder:
-    def __init__(self, drill, scale=0.25, batches=0):
+    def __init__(self, drill, scale=0.25, batches=0, is_responsive=False):
         self.drill = drill
         self.spec = build_spec(drill)
         self.plan = plan_drill(self.spec, drill.seed, 2, batches)
         self.events = []
         self._changed = asyncio.Event()
-        self.session = create_session(self.spec, self.plan, (), Path(), scale, {}, self._add_event, servers=drill)
+        self.session = create_session(
+            self.spec, self.plan, (), Path(), scale, {}, self._add_event, servers=drill, is_responsive=is_responsive
+        )
         self.session.interactive = True
 
     def _add_event(self, text):

@@ -41,14 +41,16 @@ def test_only_a_first_drill_without_a_choice_uses_the_short_lab(tmp_path):
     assert choose() in small
 
 
-@pytest.mark.parametrize(("is_short", "wait_s"), [(True, 14), (False, 88)])
+@pytest.mark.parametrize(("is_short", "wait_s"), [(True, 18), (False, 92)])
 def test_announced_wait_does_not_reveal_the_first_affected_batch(is_short, wait_s, tmp_path):
     lengths = set()
     for seed in range(8):
         spec = load_drill_spec("lab", seed)
         plan = plan_drill(spec, seed, 2)
         lengths.add(plan.baseline_batches)
-        assert create_session(spec, plan, (), tmp_path, 1, {}, print, has_short_baseline=is_short).page_wait_s == wait_s
+        session = create_session(spec, plan, (), tmp_path, 1, {}, print, has_short_baseline=is_short)
+        session._journal.now_s = lambda: 0.0
+        assert session.page_wait_s == wait_s
     assert lengths == {2, 3}
 
 

@@ -13,6 +13,8 @@ from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
 TITLE = "ALERTS"
 KEY_HINT_WIDTH = len(" tab 2 firing ─")
+# The alerts of the lab and of real servers, the gravest first. All others follow in the order in which they fired.
+_ALERTS_BY_GRAVITY = ("MissingOrders", "HighErrorRate", "LowThroughput", "HighLatency")
 HINT_READING_S = 45.0  # for this long, a hint takes rows from the other panes
 
 
@@ -36,7 +38,7 @@ def count_rows(view: DrillView, width: int) -> tuple[int, int]:
 def _lay_out(view: DrillView, width: int) -> tuple[Row, list[Row]]:
     """Return the text of the heading, and the rows below it."""
     older_hints = chain(*(_hint_rows(hint, width) for hint in reversed(view.hints) if hint not in _new_hint(view)))
-    alerts = sorted(view.alerts, key=lambda alert: not alert.is_firing)
+    alerts = sorted(view.alerts, key=lambda alert: (not alert.is_firing, _rank_gravity(view, alert)))
     if not alerts:
         wait = f"within about {view.page_wait_s:.0f} s" if view.page_wait_s >= 1 else "soon"
         headline: Row = (("✓ none", "good"), ("" if view.is_paused else f"  Expect a page {wait}.", "accent"))
@@ -53,6 +55,12 @@ def _lay_out(view: DrillView, width: int) -> tuple[Row, list[Row]]:
             headline = ((f"▲ {alerts[0].message}", "bad"),)
         body = [*chain(*(_alert_rows(alert, width) for alert in alerts))]
     return headline, [*_message_rows(view, width), *body, *older_hints]
+
+
+def _rank_gravity(view: DrillView, alert: AlertState) -> int:
+    if view.has_steady_traffic and alert.name in _ALERTS_BY_GRAVITY:
+        return _ALERTS_BY_GRAVITY.index(alert.name)
+    return len(_ALERTS_BY_GRAVITY)
 
 
 def _message_rows(view: DrillView, width: int) -> list[Row]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from cluster.text.durations import format_minutes
 from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, describe_scale_change
+from scenarios.drill.engine.waits import Awaited
 from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes import processes
@@ -16,6 +17,7 @@ from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 # Offer a hint if there is still no diagnosis this many batch intervals after the first page.
 HINT_OFFER_AFTER_BATCHES = 3
+HANDOVER_NOTE_S = 8.0  # the time to read two rows, and to find what they describe
 _DIALOG_ADVICE = {
     "mitigate": "Select a setting with ↑ ↓ and a value with ← →, then press enter. Needless changes cost points.",
     "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
@@ -89,10 +91,20 @@ def _suggest_before_page(view: DrillView) -> tuple[str, str]:
         return "You are on call. Press o for an overview of the service while you wait for a page.", "text"
     if notice := _describe_host_load(view):
         return notice, "text"
-    return (
+    notes = _list_handover_notes(view)
+    since_s = view.batches[1].began_s if len(view.batches) > 1 else view.now_s  # when the first batch had ended
+    return notes[int((view.now_s - since_s) / HANDOVER_NOTE_S) % len(notes)], "text"
+
+
+def _list_handover_notes(view: DrillView) -> list[str]:
+    """Return what the previous shift would explain while the service is healthy."""
+    service = [f"Handover: {view.service.summary}"] if view.service.summary else []
+    return [
         "This is the healthy service. Press o for an overview, or tab to study its usual metrics and logs.",
-        "text",
-    )
+        *service,
+        "Handover: each card above is a part of the service. METRICS compares the present values with the usual ones.",
+        "Handover: CHANGES lists the releases, most of them harmless. LOG groups repeated lines, with problems first.",
+    ]
 
 
 def _describe_host_load(view: DrillView) -> str:
@@ -133,10 +145,14 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         return "The incident will be resolved if the service stays healthy.", "good"
     if not trainee_changes:
         return None
-    if last is not None and last.state == BatchState.CLEAN:
-        return f"The impact has stopped. Wait until about {_format_next_result(view)} to confirm recovery.", "good"
+    if view.wait is not None and view.wait.awaited == Awaited.REPAIR:
+        return f"The repair crew reports in {view.wait.duration}.", "text"
+    if view.wait is not None and view.wait.awaited == Awaited.RECOVERY:
+        return f"The impact has stopped. Confirming the recovery takes {view.wait.duration}.", "good"
     if view.has_shell:  # most commands only investigate
         return None if view.is_alert_firing else ("The alerts have cleared. Wait to confirm recovery.", "text")
+    if last is not None and last.state == BatchState.CLEAN:
+        return "The recovery is not confirmed yet. Watch the charts and the alerts.", "text"
     if last is None or trainee_changes[-1].effective_s > last.began_s:
         return "Mitigation submitted. Watch the charts and the alerts for its effect.", "text"
     if not last.violations:
@@ -150,11 +166,6 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         "The incident continues. Press m to try another mitigation or to undo yours, or b to roll back a release.",
         "warn",
     )
-
-
-def _format_next_result(view: DrillView) -> str:
-    """Return the time by which the running batch, or else the next one, has ended."""
-    return format_minutes(view.now_s + view.next_batch_in_s + (0 if view.is_batch_running else view.batch_interval_s))
 
 
 def _describe_skipped_step(view: DrillView) -> str:

@@ -11,8 +11,8 @@ Invariant: a dialog never reveals whether a diagnosis is correct or whether a mi
 
 from __future__ import annotations
 
-from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.overview import SEVERITIES
+from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes import pins, service
 from tui.modes.drill.panes.summary import describe_impact
 from tui.modes.drill.state import DrillState
@@ -151,9 +151,7 @@ def _setting_rows(
         parts.append(((text, style), ("● " if is_current else " ", "accent")))
     if not setting.current:
         parts.append((("  (current value unknown)", "dim"),))
-    is_immediate = setting.is_live and view.is_batch_running
-    later = f"  applies at {format_minutes(view.now_s + view.next_batch_in_s)}"
-    parts.append((("  applies immediately", "warn") if is_immediate else (later, "dim"),))
+    parts.append((_describe_delay(setting, view),))
     for part in parts:
         if width_of([*lines[-1], *part]) > width:
             lines.append([(" ", "")])
@@ -161,14 +159,30 @@ def _setting_rows(
     return [*map(tuple, lines), *wrap_to_rows(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
 
 
+def _describe_delay(setting: ServiceSetting, view: DrillView) -> Span:
+    if setting.duration_s:
+        return f"  takes {setting.duration_s:.0f} s", "dim"
+    if setting.is_live and view.is_batch_running:
+        return "  applies immediately", "warn"
+    if view.next_batch_in_s < 1:
+        return "  applies to the next requests", "dim"
+    return f"  applies in about {view.next_batch_in_s:.0f} s", "dim"
+
+
+def _describe_ending(view: DrillView) -> str:
+    """Say what follows if the trainee resolves the incident now."""
+    if view.recovered:
+        return "The recovery is confirmed, so the drill ends, after checking any recent change."
+    if view.completed_batches and view.completed_batches[-1].state == BatchState.CLEAN and not view.is_measuring_impact:
+        countdown = "" if view.wait is None else f", in {view.wait.duration}"
+        return f"The drill ends once the recovery is confirmed{countdown}."
+    return "The console does not show ✓ no impact yet, so the incident would stay open, and you would lose points."
+
+
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     """Render the resolve dialog: the state of the service, and the trainee's checklist."""
     steps = "resolve" if view.summary else "add an optional summary, then press enter again to resolve"
-    explanation = (
-        f"Press enter to {steps}. The drill ends once the service has stayed healthy for about "
-        f"{2 * view.batch_interval_s:.0f} s. Unless it already shows ✓ no impact, the incident stays open and you lose "
-        "points."
-    )
+    explanation = f"Press enter to {steps}. {_describe_ending(view)}"
     if view.has_shell:
         explanation += " The score also depends on the cluster that you leave behind."
     checklist = [("Diagnosis", view.diagnosis, "d to diagnose")]

@@ -33,6 +33,7 @@ NAME_WIDTH_MIN = 32
 NAME_MARGIN = 5  # the cursor and arrow before a name, and the gap after it
 COLUMN_WIDTH = 6
 VALUE_WIDTH = 8
+MEASURING = " measuring"
 EVENT_ROWS = 7  # the table's usual height, with its heading
 EVENT_ROWS_MIN = 3
 CHART_ROWS_MAX = 3
@@ -103,9 +104,18 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
         name = fill_to_width(clip(((each.name, style),), name_width), name_width + 1)
         now = (f"{each.format(each.value):>{VALUE_WIDTH}}", style)
         usual = (f"{each.format(each.usual):>{VALUE_WIDTH}}", "dim")
+        if each.name == IMPACT and view.is_measuring_impact:  # the last value is from before the page
+            now = MEASURING, "warn"
+            bottom = _drop_cells(bottom, len(MEASURING) - VALUE_WIDTH)
         lines += [((" " * left, ""), *row) for row in upper]
         lines.append(((" ", ""), deviation_arrow(each.direction), *name, *bottom, now, usual))
     return [*lines, ((f"{'   changes':<{left}}", "dim"), *_render_marks(view, axis))]
+
+
+def _drop_cells(row: Row, count: int) -> Row:
+    """Remove the last cells of a chart, whose characters each fill one."""
+    cells = [(character, style) for text, style in row for character in text]
+    return tuple(cells[:-count])
 
 
 def _render_marks(view: DrillView, axis: TimeAxis) -> Row:

@@ -54,6 +54,5 @@ def _list_title_fields(view: DrillView) -> list[list[Span]]:
     if view.scale > 1:
         parts.append([(f"slowed {view.scale:g}x", "warn")])
     if view.pages and view.batches:
-        left_s = view.next_batch_in_s + (view.batches_max - view.batches[-1].number) * view.batch_interval_s
-        parts.append([(f"{format_minutes(left_s)} left", "dim")])
+        parts.append([(f"{format_minutes(view.time_left_s)} left", "dim")])
     return [*parts, [(f"level {view.level}", "dim")]]
