@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from itertools import takewhile
 
 from cluster.text.durations import format_minutes
+from cluster.text.phrases import format_count
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
 from scenarios.drill.trainee.trends import BatchState
-from tui.modes.drill.series import Series, list_series
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.series import Series, find_failing_operation, list_series
+from tui.modes.drill.view import BatchView, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, format_number, width_of
 
@@ -29,17 +30,30 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         answers = [(text.replace("✖", "▲"), "warn" if style == "bad" else style) for text, style in answers]
     if (impact := describe_impact(view)) and (impact[1] == "dim" or not view.has_steady_traffic):
         answers.insert(0, impact)
-    elif impact and view.pages and all(style != "bad" for _, style in answers):
+    elif impact and view.pages and all(style != "bad" for _, style in answers) and not _is_replaced(impact, view):
         # The first answer is never left out, and this one says when to resolve.
         answers.insert(0 if impact[1] == "good" else len(answers), impact)
+    if missing := view.outcomes.missing_count:
+        answers = [answer for answer in answers if answer[0] != "✓ no errors"]
+        answers.insert(0, (f"✖ {format_count(missing, 'order')} missing", "bad"))
     if view.has_steady_traffic and (total := _count_impact(view)):
         answers.append((f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text"))
-    for answer in sorted(answers[:0:-1], key=lambda answer: (answer[1] == "bad", answer[0][0] not in "✓○")):
+    kept = [*answers[:1], impact if impact and impact[1] == "good" else None]
+    if view.wait is not None:
+        kept.append((f"◌ {view.wait.describe()}", "accent"))
+        answers.insert(0, (f"◌ {view.wait.describe()}", "accent"))
+    optional = [answer for answer in reversed(answers) if answer not in kept]
+    for answer in sorted(optional, key=lambda answer: (answer[1] == "bad", answer[0][0] not in "✓○")):
         if width_of(answers) + GAP_MIN * len(answers) > width:
             answers.remove(answer)
     gap = " " * min(GAP_MAX, max(GAP_MIN, (width - width_of(answers)) // (len(answers) + 1)))
     spans = [span for answer in answers for span in ((gap, ""), answer)]
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
+
+
+def _is_replaced(impact: Span, view: DrillView) -> bool:
+    """Return whether the countdown says the same as `impact`, and more."""
+    return view.wait is not None and impact[1] == "warn"
 
 
 def describe_impact(view: DrillView) -> Span | None:
@@ -50,22 +64,42 @@ def describe_impact(view: DrillView) -> Span | None:
     if last.state == BatchState.UNSCORED:
         return ("○ not scored: host busy" if last.is_overloaded else "○ not scored: no valid result"), "dim"
     if last.state == BatchState.CLEAN:
-        streak = [*takewhile(lambda batch: batch.state == BatchState.CLEAN, reversed(completed))]
-        has_had_impact = any(batch.state == BatchState.IMPACTED for batch in completed)
-        if view.pages and not has_had_impact:
+        if view.is_measuring_impact:
             return "◌ measuring the impact", "warn"
-        return f"✓ no impact{f' since {format_minutes(streak[-1].began_s)}' if has_had_impact else ''}", "good"
+        if all(batch.state != BatchState.IMPACTED for batch in completed):
+            return "✓ no impact", "good"
+        if view.has_steady_traffic and view.is_alert_firing and view.batches[-1].observation.impact:
+            return "▲ not recovered", "warn"
+        return f"✓ no impact since {format_minutes(_find_impact_end_s(view))}", "good"
     if view.has_steady_traffic:
         return ("▲ not recovered" if view.is_alert_firing else "◌ confirming recovery"), "warn"
     if not last.violations:
         return f"✖ only {last.served:.0%} of requests served", "bad"
     if not last.impact_count:
         return f"✖ no {view.impact_unit}, but other checks fail", "bad"
-    return f"✖ {view.impact_unit}: {format_number(last.impact_count)} in {view.batch_interval_s:.0f} s", "bad"
+    period_s = view.batches[-1].began_s - last.began_s if view.is_batch_running else view.batch_interval_s
+    return f"✖ {view.impact_unit}: {format_number(last.impact_count)} in {period_s:.0f} s", "bad"
+
+
+def _find_impact_end_s(view: DrillView) -> float:
+    """Return the start of the clean batches, or a later moment in them: a repair, or a tolerated failure."""
+    streak: list[BatchView] = [
+        *takewhile(lambda batch: batch.state == BatchState.CLEAN, reversed(view.completed_batches))
+    ]
+    first = streak[-1]
+    if view.has_shell:  # most commands only investigate
+        return max(first.began_s, *(batch.observation.outcomes.failed_s for batch in streak))
+    until_s = next((batch.began_s for batch in view.batches if batch.began_s > first.began_s), view.now_s)
+    changes_s = (change.effective_s for change in view.changes if change.author == "trainee")
+    return max([first.began_s, *(at_s for at_s in changes_s if at_s < until_s)])
 
 
 def _count_impact(view: DrillView) -> int:
-    return sum(batch.impact_count for batch in view.batches if batch.state == BatchState.IMPACTED)
+    """Count the impact since the page, including that of the running batch."""
+    total = sum(batch.impact_count for batch in view.batches if batch.state == BatchState.IMPACTED)
+    if view.is_batch_running and view.pages and (view.is_alert_firing or not view.recovered):
+        total += view.batches[-1].observation.impact
+    return total
 
 
 def _describe_requests(view: DrillView) -> Iterator[Span]:
@@ -76,6 +110,9 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
             # A service may reject requests by design, as fencing does.
             is_usual = errors.direction <= 0 and (errors.value or 0.0) <= (errors.usual or 0.0)
             text = f"errors {share}, as usual" if is_usual else f"{share} of requests fail"
+            if not is_usual and (operation := find_failing_operation(view)):
+                percent = view.outcomes.error_percents[operation]
+                text = f"all {operation}s fail" if percent == 100 else f"{errors.format(percent)} of {operation}s fail"
             yield _judge(text if errors.value else "no errors", errors, 1)
         elif view.is_alert_firing:
             yield "✖ no responses", "bad"
