@@ -129,4 +129,6 @@ def _list_seconds(view: DrillView, trend: SignalTrend) -> Iterator[Sample]:
                 # The lab does not sample a batch's last fraction of a second, which would look like a gap in traffic.
                 rest_s = next_starts_s.get(batch.began_s, 0.0) - start_s - second
                 is_last = second == len(signal.samples) - 1
-                yield Sample(start_s + second, value, style, rest_s if is_last and 1 < rest_s < LAST_SAMPLE_MAX_S else 1.0)
+                yield Sample(
+                    start_s + second, value, style, rest_s if is_last and 1 < rest_s < LAST_SAMPLE_MAX_S else 1.0
+                )

@@ -94,3 +94,13 @@ def test_alternative_mitigations_also_work(tmp_path: Path, kind: str, lever: str
     target = next(other for other in ("n1", "n2") if other != node) if lever == "set transfer" else node
     code, found = run_script(tmp_path, SEED_COUNT[kind], f"at 12 {lever} {target}")
     assert code == 0, found
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
+def test_each_fault_pages_and_is_repaired_at_the_responsive_pace(seed: int, tmp_path: Path) -> None:
+    fault = pick_fault(seed)
+    script = tmp_path / "repair.txt"
+    script.write_text(f"at 1 diagnose {fault.cause.id}\nat 1 detail {' '.join(fault.nodes)}\nat 2 mitigate repair yes")
+    code, found = faultline("drill", "--lab", "--json", "--pace=responsive", f"--seed={seed}", f"--script={script}")
+    assert code == 0, found

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.events import OpsCounted, ProcessChanged, SuspicionChanged
+from cluster.telemetry.events import DiskStalled, OpsCounted, ProcessChanged, SuspicionChanged
 from cluster.telemetry.fold import fold_all
 from scenarios.drill.lab.observer import LabObserver
 from tests.tui.sample_views import healthy
@@ -29,6 +29,16 @@ def test_exit_and_restart_are_logged_without_their_cause():
     lines = observed(view, [change(view, "down"), change(view, "up", 4343, 99)])
     assert [(process, text.split()[-1]) for process, text in lines] == [("n2", "4242"), ("n2", "4343")]
     assert not any(SECRET in text for _, text in lines)
+
+
+def test_stalled_disk_is_logged_as_a_symptom_that_matches_its_old_words():
+    view = healthy()
+    observer = LabObserver()
+    observer.begin(view)
+    observer.update(fold_all(view, [DiskStalled(node="n2", at_us=view.now_us, duration_us=600 * MS)]))
+    (line,) = observer.snapshot().lines
+    assert line.text == "slow write: steps down: fsync pending for 600 ms"
+    assert line.mentions("disk stall: steps down: disk stalled for 600 ms")
 
 
 def test_pause_and_resume_are_not_logged():

@@ -117,7 +117,7 @@ def test_paused_process_is_listed_without_output(batch: BatchObservation) -> Non
 
 def test_records_are_found_by_text_and_by_process(batch: BatchObservation) -> None:
     assert look("find ORDER-1", batch) == [
-        "1:history/w1:1 0:04.00 INFO worker[w1] request sent f=charge cents=5 order=order-1 req=w1-0001",
+        "1:history/w1:1 0:04.00 INFO worker[w1] request sent method=charge cents=5 order=order-1 req=w1-0001",
         "matches: 1, the first at 0:04",
     ]
     assert look("find order", batch)[-1] == "matches: 2, the first at 0:03"

@@ -27,7 +27,7 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
         "scenarios.drill.engine.factory.create_session",
-        lambda card, plan, script, _runs, scale, _urls, tell, _blind, _servers, _short: LoadSampledSession(
+        lambda card, plan, script, _runs, scale, _urls, tell, _blind, _servers, _short, _responsive: LoadSampledSession(
             card, plan, script, scale, tell
         ),
     )

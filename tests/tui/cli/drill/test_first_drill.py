@@ -41,6 +41,21 @@ def test_only_a_first_drill_without_a_choice_uses_the_short_lab(tmp_path):
     assert choose() in small
 
 
+def test_script_and_batches_keep_the_fixed_pace_unless_it_is_chosen(tmp_path):
+    def is_responsive(*arguments):
+        with mock.patch("tui.cli.drill.drill._run_solo_drill_and_report", return_value=0) as start:
+            run(["drill", "--lab", *arguments])
+        return start.call_args.args[0].is_responsive
+
+    script = tmp_path / "script.txt"
+    script.write_text("at 1 ack")
+    assert is_responsive()
+    assert is_responsive("--script", str(script), "--pace", "responsive")
+    assert not is_responsive("--script", str(script))
+    assert not is_responsive("--batches", "9")
+    assert not is_responsive("--pace", "fixed")
+
+
 @pytest.mark.parametrize(("is_short", "wait_s"), [(True, 18), (False, 92)])
 def test_announced_wait_does_not_reveal_the_first_affected_batch(is_short, wait_s, tmp_path):
     lengths = set()

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.catalog import load_specs
+from scenarios.drill.engine.waits import Awaited, Wait
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.scoring.scorer import score_drill
@@ -429,7 +430,7 @@ def test_follow_prefers_key_to_process_name() -> None:
 TRAINEE_CHANGE = MITIGATED.changes[-1]
 DIAGNOSED = replace(MITIGATED, changes=())
 SENTENCES = [
-    (QUIET, "Press o for an overview"),
+    (replace(QUIET, now_s=22.0), "Press o for an overview"),
     (PAGING, "Press a to acknowledge"),
     (ACKNOWLEDGED, "press s to set the severity"),
     (replace(ACKNOWLEDGED, severity=2), "Press u to post"),
@@ -443,7 +444,8 @@ SENTENCES = [
     (replace(MITIGATED, severity=None), "Press s"),
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0),)), "The incident continues"),
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0, delayed_until_s=65.0),)), "Mitigation submitted"),
-    (ONE_CLEAN, "confirm recovery"),
+    (replace(ONE_CLEAN, wait=Wait(Awaited.RECOVERY, 9, "about")), "Confirming the recovery takes about 9 s"),
+    (ONE_CLEAN, "not confirmed yet"),
     (replace(ONE_CLEAN, has_accepted_resolve=True), "will be resolved if the service stays healthy"),
     (RECOVERED, "Press D to resolve"),
     (replace(RECOVERED, pins={}), "Press e to pin"),
