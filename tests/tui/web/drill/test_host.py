@@ -13,10 +13,13 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.team import Member, Role
+from scenarios.drill.lab.faults import pick_fault
+from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.tui.metrics import scraping
 from tests.tui.web.client import connect
 from tests.tui.web.drill.host_process import run_host
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, SPEC, SteppedDrill
+from tests.tui.web.drill.test_site import type_line
 from tui.cli.drill import share as drill_share
 from tui.cli.drill.drill import command
 from tui.cli.drill.share import HostPrompt, build_team
@@ -142,6 +145,25 @@ async def test_lab_drill_is_shared_without_a_terminal(tmp_path: Path) -> None:
         (code, output), close_code = await asyncio.gather(host.quit(), responder.wait_for_close())
     assert (code, json.loads(output), close_code) == (UNKNOWN, {"drills": []}, CloseCode.ENDED)
     assert tmp_path.name not in "".join(responder.received)
+
+
+@pytest.mark.processes
+@pytest.mark.slow
+@pytest.mark.timeout(300)
+async def test_browser_counts_down_from_the_repair_to_the_recovery(tmp_path: Path) -> None:
+    seed = SEED_COUNT["crashed_process-1"]
+    fault = pick_fault(seed)
+    async with run_host(tmp_path, "--lab", "--seed", str(seed)) as host, connect(host.links["Commander"]) as commander:
+        await commander.wait_for_text("WELCOME")
+        host.type("start")
+        await commander.send("key", key="enter")
+        await commander.wait_for_text("You were paged")
+        for line in (f":diagnose {fault.cause.id}", f":detail {fault.nodes[0]}", ":mitigate repair yes"):
+            await type_line(commander, line)
+        for text in ("repair crew at work: ", "confirming recovery: up to ", "✓ mitigate"):
+            await commander.wait_for_text(text)
+        await type_line(commander, ":resolve")
+        await commander.wait_for_text("DEBRIEF")
 
 
 @pytest.mark.processes
