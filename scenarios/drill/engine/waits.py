@@ -17,6 +17,8 @@ from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.pace import Pace
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES, final_clean_streak
 
+_BATCH_END_DELAY_S = 0.3  # lets a failing batch end first; otherwise the countdown would start too high, and jump
+
 
 class Awaited(StrEnum):
     REPAIR = "repair crew at work"
@@ -49,7 +51,8 @@ def find_steady_wait(journal: Journal, pace: Pace, interval_s: float, *, is_reso
     now_s = journal.now_s()
     if now_s < journal.repair_due_s:
         return Wait(Awaited.REPAIR, journal.repair_due_s - now_s)
-    if not pace.is_quiet or (journal.recovered and not is_resolving):
+    is_failing = now_s - journal.failed_s < pace.quiet_s + _BATCH_END_DELAY_S
+    if is_failing or (journal.recovered and not is_resolving):
         return None
     remaining_s = journal.batch_offset_s + interval_s - now_s
     if journal.recovered:

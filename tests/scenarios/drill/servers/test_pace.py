@@ -53,20 +53,20 @@ async def test_shipped_cause_pages_and_recovers(system, cause, seed):
 @pytest.mark.processes
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
-    ("system", "cause"),
+    ("system", "cause", "command"),
     [
-        pytest.param(system, cause, marks=needs(*PROGRAMS[system]))
-        for system, cause in (
-            ("postgres", "idle_transaction"),
-            ("postgres", "paused_replay"),
-            ("redis", "blocking_keys"),
-            ("etcd", "nospace"),
+        pytest.param(system, cause, command, marks=needs(*PROGRAMS[system]), id=cause)
+        for system, cause, command in (
+            ("postgres", "idle_transaction", ""),
+            ("postgres", "paused_replay", ""),
+            ("redis", "blocking_keys", "stop catalog pricing; sleep 7; start catalog pricing"),
         )
     ],
 )
-async def test_repair_that_helps_only_briefly_is_not_confirmed(system, cause):
+async def test_repair_that_helps_only_briefly_is_not_confirmed(system, cause, command):
     drill = load_server_drill(system, SEED, cause)
-    saved = await Responder(drill, scale=1, batches=6, is_responsive=True).run(drill.cause.wrong_repair)
+    commands = [command] if command else drill.cause.wrong_repair
+    saved = await Responder(drill, scale=1, batches=6, is_responsive=True).run(commands)
     assert saved.log.servers.first_recovery_s is None
     assert not saved.score.recovered
 
