@@ -26,6 +26,9 @@ ALLOWED = {
         "tui/shell/prompts.py: copy screen",
     ),
     "shortens its own phrase for display": ("cluster/text/event_phrases.py",),
+    "rewords a phrase that drill scripts pin; a test notices if the phrase changes": (
+        "scenarios/drill/lab/observer.py: disk (write )?stalled",
+    ),
     "parses a file format": (
         "cluster/causes/picture/emphasis.py",  # the highlights of a talk's caption
         "cluster/check/formats/jepsen_log.py",

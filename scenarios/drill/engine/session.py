@@ -35,13 +35,7 @@ from scenarios.drill.engine.recovery import is_recovery_hidden
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.engine.team import Member, Team
-from scenarios.drill.engine.waits import (
-    Awaited,
-    Wait,
-    estimate_batch_end_s,
-    find_incident_wait,
-    find_steady_wait,
-)
+from scenarios.drill.engine.waits import estimate_batch_end_s, find_incident_wait, find_steady_wait
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.trainee.actions import (
@@ -54,6 +48,7 @@ from scenarios.drill.trainee.actions import (
     to_display_name,
 )
 from scenarios.drill.trainee.console import RERUN_NOTICE, Console
+from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.records.outcome import AlertFired
 
@@ -530,7 +525,7 @@ class DrillSession:
         """What the trainee is waiting for after the page; None while the next step is the trainee's."""
         journal = self._journal
         if self.is_rerunning_unmitigated:
-            return Wait(Awaited.RERUN, estimate_batch_end_s(journal) - self.now_s, "about")
+            return Wait(Awaited.RERUN, estimate_batch_end_s(journal) - self.now_s, Precision.ESTIMATE)
         if self._has_ended or self.is_paused or not self.alerts:
             return None
         is_resolving = self.has_accepted_resolve
@@ -652,10 +647,9 @@ class DrillSession:
 
 async def _wait_for_any(events: Sequence[asyncio.Event], timeout_s: float) -> bool:
     """Return whether one of the events is set within the timeout."""
-    waiters = [asyncio.ensure_future(event.wait()) for event in events]
-    try:
-        done, _ = await asyncio.wait(waiters, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for waiter in waiters:
+    async with asyncio.TaskGroup() as tasks:
+        waiters = [tasks.create_task(event.wait()) for event in events]
+        done, pending = await asyncio.wait(waiters, timeout=timeout_s, return_when=asyncio.FIRST_COMPLETED)
+        for waiter in pending:
             waiter.cancel()
     return bool(done)

@@ -1,4 +1,4 @@
-"""Says what the trainee of a drill is waiting for after the page, and for how long.
+"""Finds what the trainee of a drill is waiting for after the page, and for how long.
 
 Invariant: a wait follows only from what the trainee has done and can see. It is the same for every cause, and for a
 right and a wrong repair. So the wait for a recovery assumes full batches, and may end early.
@@ -6,44 +6,13 @@ right and a wrong repair. So the wait for a recovery assumes full batches, and m
 
 from __future__ import annotations
 
-from enum import StrEnum
-from math import ceil
-from typing import Literal
-
-import msgspec
-
 from scenarios.drill.engine.action_records import ActionOutcome
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.pace import Pace
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES, final_clean_streak
+from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 
 _BATCH_END_DELAY_S = 0.3  # lets a failing batch end first; otherwise the countdown would start too high, and jump
-
-
-class Awaited(StrEnum):
-    REPAIR = "repair crew at work"
-    CHANGE = "applying the change"
-    EFFECT = "measuring the effect"
-    RECOVERY = "confirming recovery"
-    RERUN = "running without mitigations"
-
-
-class Wait(msgspec.Struct, frozen=True):
-    """A countdown. `precision` qualifies `remaining_s`, which is negative once an estimate has run out."""
-
-    awaited: Awaited
-    remaining_s: float
-    precision: Literal["", "about", "up to"] = ""
-
-    @property
-    def duration(self) -> str:
-        """The remaining time, such as `up to 37 s`."""
-        if self.remaining_s <= 0:
-            return "a moment"
-        return f"{self.precision} {ceil(self.remaining_s)} s".lstrip()
-
-    def describe(self) -> str:
-        return f"{self.awaited}: {self.duration}"
 
 
 def find_steady_wait(journal: Journal, pace: Pace, interval_s: float, *, is_resolving: bool) -> Wait | None:
@@ -56,7 +25,7 @@ def find_steady_wait(journal: Journal, pace: Pace, interval_s: float, *, is_reso
         return None
     remaining_s = journal.batch_offset_s + interval_s - now_s
     if journal.recovered:
-        return Wait(Awaited.RECOVERY, remaining_s, "up to")
+        return Wait(Awaited.RECOVERY, remaining_s, Precision.UPPER_BOUND)
     clean = final_clean_streak(journal.valid_affected_batches)
     if pace.has_batch_failures:  # the running batch may not count
         remaining_s += RECOVERY_BATCHES * interval_s
@@ -64,14 +33,14 @@ def find_steady_wait(journal: Journal, pace: Pace, interval_s: float, *, is_reso
         remaining_s = max(remaining_s, clean[0].began_s + RECOVERY_BATCHES * interval_s - now_s)
     else:
         remaining_s += (RECOVERY_BATCHES - 1) * interval_s
-    return Wait(Awaited.RECOVERY, remaining_s, "up to")
+    return Wait(Awaited.RECOVERY, remaining_s, Precision.UPPER_BOUND)
 
 
 def find_incident_wait(journal: Journal, next_batch_in_s: float, *, is_resolving: bool) -> Wait | None:
     """Return the wait in an incident drill, where a change has no result until a batch has run with it."""
     deferred = [record for record in journal.actions if record.outcome == ActionOutcome.DEFERRED]
     if deferred and deferred[-1].at_s >= journal.batch_offset_s:
-        return Wait(Awaited.CHANGE, next_batch_in_s, "about")
+        return Wait(Awaited.CHANGE, next_batch_in_s, Precision.ESTIMATE)
     if journal.recovered and not is_resolving:
         return None
     if journal.is_batch_running:
@@ -80,9 +49,9 @@ def find_incident_wait(journal: Journal, next_batch_in_s: float, *, is_resolving
         result_in_s = next_batch_in_s + estimate_batch_s(journal)
     has_relapsed = journal.is_batch_running and journal.failed_s >= journal.batch_offset_s
     if final_clean_streak(journal.valid_affected_batches) and not has_relapsed:
-        return Wait(Awaited.RECOVERY, result_in_s, "about")
+        return Wait(Awaited.RECOVERY, result_in_s, Precision.ESTIMATE)
     if journal.is_batch_running and journal.batches and journal.changed_s >= journal.batches[-1].began_s:
-        return Wait(Awaited.EFFECT, result_in_s, "about")
+        return Wait(Awaited.EFFECT, result_in_s, Precision.ESTIMATE)
     return None
 
 

@@ -111,8 +111,8 @@ def _describe_lines(lines: Sequence[ObservedLine]) -> Iterator[Label]:
     for kind, value in {line.kind: line.value for line in lines if line.kind in _GAUGE_FORMATS}.items():
         if value is not None and value >= GAUGE_MIN:
             text = _GAUGE_FORMATS[kind].format(value)
-            if text.endswith(" ms") and value >= 1_000:  # a narrow card would cut off the last digits
-                text = text.replace(f"{value:.0f} ms", f"{value / 1_000:.0f} s")
+            if kind == DISK_LATENCY and value >= 1_000:  # a narrow card would cut off the last digits
+                text = f"disk {value / 1_000:.0f} s"
             yield Label((text,), "warn")
     levels = Counter(line.level for line in lines)
     if levels["ERROR"]:

@@ -10,7 +10,7 @@ from itertools import takewhile
 import msgspec
 
 from scenarios.drill.engine.questions import Question
-from scenarios.drill.engine.waits import Wait
+from scenarios.drill.trainee.countdown import Wait
 from scenarios.drill.trainee.log_groups import LogGroup
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change, Outcomes

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from cluster.core.raft.descriptions import ROLE_TEMPLATES, RoleEvent
 from cluster.core.types import MS, SECOND
 from cluster.telemetry.events import DiskStalled, OpsCounted, ProcessChanged, SuspicionChanged
 from cluster.telemetry.fold import fold_all
-from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.lab.observer import _STALL_WORDS, LabObserver
 from tests.tui.sample_views import healthy
 
 SECRET = "caused by the injected fault"
@@ -39,6 +40,7 @@ def test_stalled_disk_is_logged_as_a_symptom_that_matches_its_old_words():
     (line,) = observer.snapshot().lines
     assert line.text == "slow write: steps down: fsync pending for 600 ms"
     assert line.mentions("disk stall: steps down: disk stalled for 600 ms")
+    assert _STALL_WORDS.search(ROLE_TEMPLATES[RoleEvent.STORAGE_STALLED])  # the reason for the resignation
 
 
 def test_pause_and_resume_are_not_logged():

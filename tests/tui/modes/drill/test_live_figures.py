@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from scenarios.drill.engine.waits import Awaited, Wait
+from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.log_groups import group_lines
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import (
@@ -95,7 +95,7 @@ def test_impact_does_not_end_before_its_repair():
 
 
 def test_wait_counts_down_in_the_summary_the_narration_and_the_resolve_dialog():
-    view = replace(MITIGATED, batches=batches("✓✓✖✓▸"), wait=Wait(Awaited.RECOVERY, 11.2, "up to"))
+    view = replace(MITIGATED, batches=batches("✓✓✖✓▸"), wait=Wait(Awaited.RECOVERY, 11.2, Precision.UPPER_BOUND))
     resolving = UiState().with_mode_state(DrillState(dialog="resolve"))
     assert draw(summary, view).startswith(" ◌ confirming recovery: up to 12 s")
     assert "✓ no impact since" in draw(summary, view)

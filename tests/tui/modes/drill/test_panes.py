@@ -9,10 +9,10 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.catalog import load_specs
-from scenarios.drill.engine.waits import Awaited, Wait
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.scoring.scorer import score_drill
+from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import LATENCY, BatchObservation, Change, ObservedProcess, Signal
 from scenarios.drill.trainee.trends import BatchState
@@ -444,7 +444,7 @@ SENTENCES = [
     (replace(MITIGATED, severity=None), "Press s"),
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0),)), "The incident continues"),
     (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0, delayed_until_s=65.0),)), "Mitigation submitted"),
-    (replace(ONE_CLEAN, wait=Wait(Awaited.RECOVERY, 9, "about")), "Confirming the recovery takes about 9 s"),
+    (replace(ONE_CLEAN, wait=Wait(Awaited.RECOVERY, 9, Precision.ESTIMATE)), "Confirming the recovery takes about 9 s"),
     (ONE_CLEAN, "not confirmed yet"),
     (replace(ONE_CLEAN, has_accepted_resolve=True), "will be resolved if the service stays healthy"),
     (RECOVERED, "Press D to resolve"),

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from cluster.text.durations import format_minutes
 from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, describe_scale_change
-from scenarios.drill.engine.waits import Awaited
 from scenarios.drill.report.postmortem.phrases import as_sentence
+from scenarios.drill.trainee.countdown import Awaited
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes import processes
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS

@@ -34,7 +34,6 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         # The first answer is never left out, and this one says when to resolve.
         answers.insert(0 if impact[1] == "good" else len(answers), impact)
     if missing := view.outcomes.missing_count:
-        answers = [answer for answer in answers if answer[0] != "✓ no errors"]
         answers.insert(0, (f"✖ {format_count(missing, 'order')} missing", "bad"))
     if view.has_steady_traffic and (total := _count_impact(view)):
         answers.append((f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text"))
@@ -113,7 +112,8 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
             if not is_usual and (operation := find_failing_operation(view)):
                 percent = view.outcomes.error_percents[operation]
                 text = f"all {operation}s fail" if percent == 100 else f"{errors.format(percent)} of {operation}s fail"
-            yield _judge(text if errors.value else "no errors", errors, 1)
+            if errors.value or not view.outcomes.missing_count:  # beside a loss, a tick would reassure
+                yield _judge(text if errors.value else "no errors", errors, 1)
         elif view.is_alert_firing:
             yield "✖ no responses", "bad"
     for name, worse, label in ((LATENCY, 1, "p99"), (TRAFFIC, -1, "traffic")):
