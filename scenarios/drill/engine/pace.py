@@ -72,13 +72,15 @@ class Pace:
     def skips_gap(self) -> bool:
         """Return whether the next batch starts now, instead of at the next interval."""
         journal = self._journal
-        last = journal.batches[-1]
-        if not last.affected:
+        if not journal.batches[-1].affected:
             return self.is_responsive or bool(self.short_baseline_batch_s)
         if not self.is_responsive:
             return False
+        if self.has_steady_traffic or not journal.valid_affected_batches:
+            return True
+        last = journal.valid_affected_batches[-1]  # a later batch without a valid result has settled nothing
         awaits_confirmation = last.clean and not journal.recovered
-        return self.has_steady_traffic or awaits_confirmation or journal.changed_s >= last.began_s
+        return awaits_confirmation or journal.changed_s >= last.began_s
 
     def may_drop_batch(self) -> bool:
         """Return whether the running batch adds nothing to a confirmed recovery, so that the drill can end now."""
@@ -86,7 +88,7 @@ class Pace:
         if not self.is_responsive or not journal.recovered or journal.current_batch is None:
             return False
         # The last completed batch says little about a change that was made while it ran.
-        if self.has_batch_failures or journal.changed_s >= journal.batches[-1].began_s:
+        if self.has_batch_failures or journal.changed_s >= journal.valid_affected_batches[-1].began_s:
             return False
         own_lines = f"{journal.current_batch.number}:"  # a pin is scored by the result of its batch
         pins = (record.action for record in journal.actions if record.action.verb == Verb.PIN)
