@@ -98,11 +98,13 @@ class Servers(Protocol):
 
     Attributes:
         changes: The colleagues' changes so far, of which one may have triggered the incident.
-        final_step: What `conclude` is doing; "" before it starts.
     """
 
     changes: tuple[Change, ...]
-    final_step: str
+
+    @property
+    def final_step(self) -> str:
+        """What `conclude` is doing, and for how much longer at most; "" before it starts."""
 
     @property
     def outcome(self) -> ServerOutcome:

@@ -13,7 +13,7 @@ import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import cached_property, partial
-from math import inf
+from math import ceil, inf
 from typing import Any
 
 from msgspec.structs import replace
@@ -46,13 +46,20 @@ from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.comparison.recorder import Report, StateRecorder, list_scripts
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
-from scenarios.drill.servers.inspection import FailoverTest, find_damage, find_invented_orders
+from scenarios.drill.servers.inspection import (
+    FAILOVER_TIMEOUT_S,
+    HEALTH_PATIENCE_S,
+    HEALTH_TIMEOUT_S,
+    FailoverTest,
+    find_damage,
+    find_invented_orders,
+)
 from scenarios.drill.servers.ledger import Ledger
 from scenarios.drill.servers.leftovers import LeftoverFinder
 from scenarios.drill.servers.moved_lines import MovedLines
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.operations import Operations, list_infrastructure
-from scenarios.drill.servers.trial import run_trial
+from scenarios.drill.servers.trial import TRIAL_MAX_S, run_trial
 from scenarios.drill.trainee.actions import DrillAction
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
@@ -110,7 +117,8 @@ class ServerDriver:
         self._comparison = Report()
         self._detail_candidates = list_detail_candidates(drill)
         self.changes: tuple[Change, ...] = ()
-        self.final_step = ""
+        self._final_step = ""
+        self._final_step_due_s = inf
         self.perform_line: Callable[[str], str] = lambda line: "no console is attached"
         self._is_running = False
         self._queued_commands: asyncio.Queue[str] = asyncio.Queue()
@@ -239,7 +247,8 @@ class ServerDriver:
 
     async def conclude(self, *, inspects: bool = True) -> None:
         """Audit the orders, check whether the cause is gone, and test the cluster that is left."""
-        self._report_step("checking that the cause is gone, and that no acknowledged write was lost")
+        # The audit continues for as long as it makes progress, so it has no limit to count down.
+        self._begin_step("checking that the cause is gone, and that no acknowledged write was lost", inf)
         await self._run_final_audit()
         if self._injection_s[1] == inf:
             return
@@ -255,13 +264,14 @@ class ServerDriver:
         # What a trial has broken must not count as the trainee's damage.
         is_intact = self._trial is None or self._trial.verdict == "passed"
         if failover is not None and is_intact and not self._ledger.count_unread_since(self._audited_s):
+            self._begin_step("testing a failover", FAILOVER_TIMEOUT_S)
             test = FailoverTest(self._lab, self._ledger, self._run_cause_script, self._report_step)
             self._inspection = replace(self._inspection, failover=await test.run(failover))
 
     async def run_trial(self, *, is_repaired: bool = True) -> TrialResult:
         """Repeat the cause's trigger. Call this only after `finish`."""
         assert self.cause.trial is not None
-        self._report_step(escape_line(f"trying the repair against {self.cause.trial.trigger}"))
+        self._begin_step(escape_line(f"trying the repair against {self.cause.trial.trigger}"), TRIAL_MAX_S)
         return await run_trial(self.cause.trial, self._application, self._run_cause_script, is_repaired=is_repaired)
 
     async def _find_leftovers(self) -> tuple[Leftover, ...]:
@@ -276,9 +286,21 @@ class ServerDriver:
         self._commands.poll()
         return any(each.can_change_servers and not is_read_only(each.action.argument) for each in self._journal.actions)
 
+    def _begin_step(self, text: str, limit_s: float) -> None:
+        self._final_step_due_s = self._journal.now_s() + limit_s
+        self._report_step(text)
+
     def _report_step(self, text: str) -> None:
-        self.final_step = text
-        self._journal.announce(text)
+        """Report a part of the step that has begun."""
+        self._final_step = text
+        self._journal.announce(self.final_step)
+
+    @property
+    def final_step(self) -> str:
+        remaining_s = self._final_step_due_s - self._journal.now_s()
+        if not 0 < remaining_s < inf:
+            return self._final_step
+        return f"{self._final_step} (up to {ceil(remaining_s)} s)"
 
     async def _run_final_audit(self) -> None:
         self._audited_s = self._journal.now_s()
@@ -294,7 +316,7 @@ class ServerDriver:
         file = self._drill.file
         checks = {name: health for name, health in file.health.items() if name not in self._drill.cause.waives}
         if checks:
-            self._report_step("running the health checks on the cluster")
+            self._begin_step("running the health checks on the cluster", HEALTH_PATIENCE_S + HEALTH_TIMEOUT_S)
         damage = await find_damage(checks, self._run_cause_script)
         if risk := self._application.find_risk():
             damage += (Damage(APPLICATION, "The application was left in an unsafe state", risk),)

@@ -114,7 +114,7 @@ class FailoverTest:
         primary = next(server for server in lab.view.lab.servers if server.node == find_running_leader(lab.view))
         self._server = primary.name
         self._error = "no server took over in time"
-        self._report(f"failover test: killing {primary.name}, and waiting up to {FAILOVER_TIMEOUT_S:g} s")
+        self._report(f"failover test: killing {primary.name}, and waiting for a successor")
         await lab.execute(f"crash {primary.node}")
         await lab.wait_until(lambda: lab.view.nodes[primary.node].process == "down", None)
 

@@ -19,6 +19,7 @@ from scenarios.drill.servers.shells import SCRIPT_TIMEOUT_S
 from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 
 RECOVERY_TIMEOUT_S = 30.0  # a few retries with the longest backoff take 20 s, and are no storm
+TRIAL_MAX_S = SCRIPT_TIMEOUT_S + RECOVERY_TIMEOUT_S
 HEALTHY_S = 5.0
 HOST_OVERLOADED = "the host was overloaded"
 # Of the usual 50. A host that sends fewer would relieve an overloaded server, and so hide the cause.

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from cluster.talks.loading import SHIPPED_TALKS, shipped_talk_path
+from scenarios.packs.registry import REGISTRY
 from tui.cli import run
 from tui.cli.own.examples import EXAMPLES_DIR, find_shipped_server
 
@@ -15,9 +17,11 @@ Capture = pytest.CaptureFixture[str]
 
 
 @pytest.fixture(autouse=True)
-def _empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def _empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+    yield
+    REGISTRY.reset()  # an incident that a test has named must not stay in the catalog
 
 
 def write_program(path: str, output: str) -> None:

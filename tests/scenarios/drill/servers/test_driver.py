@@ -238,3 +238,18 @@ async def test_batch_counts_from_the_last_one_and_waits_for_its_duration(tmp_pat
 async def test_command_is_rejected_before_the_servers_run(tmp_path):
     with pytest.raises(UsageError, match="still starting"):
         ScriptedDriver(tmp_path).restart("cache")
+
+
+async def test_trial_of_the_final_checks_counts_down(tmp_path, monkeypatch):
+    servers = ScriptedDriver(tmp_path)
+    servers._drill.cause = replace(servers.cause, trial=Trial(trigger="a restart", script="true"))
+    steps = []
+
+    async def run_trial(*_, **__):
+        for now_s in (0, 100, 151):
+            servers.now_s = now_s
+            steps.append(servers.final_step.removeprefix("trying the repair against "))
+
+    monkeypatch.setattr(driver, "run_trial", run_trial)
+    await servers.run_trial()
+    assert steps == ["a restart (up to 150 s)", "a restart (up to 50 s)", "a restart"]
