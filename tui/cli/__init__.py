@@ -62,7 +62,7 @@ _MORE_HELP = (
     ("faultline --version", "Show the version."),
 )
 # `--help` must fit in 24 rows. It describes these commands, and names the others, except those for authors.
-_MAIN_COMMANDS = ("live", "menu", "drill", "talk", "demo", "debug", "sim", "app", "own", "doctor")
+_MAIN_COMMANDS = ("live", "menu", "drill", "talk", "demo", "debug", "sim", "app", "own")
 _AUTHORS_HEADING = "For incident authors and maintainers"
 
 # The command list in `--help-all`: heading -> command -> summary.
