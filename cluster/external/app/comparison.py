@@ -186,7 +186,7 @@ class Comparison:
         if next_write is None:
             return unchanged
         usual_kinds = set(map(self.identify, usual[: usual.index(next_write)]))
-        added = []
+        added: list[Unit] = []
         for unit in _list_next(self.units, self.struck):
             if self.identify(unit) == self.identify(next_write):
                 return unchanged._replace(added=added, shared=[unit])

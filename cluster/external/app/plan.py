@@ -121,8 +121,9 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
     all_cells = [*_sort_rows(list(planner.list_request_cells())), *planner.list_restarts()]
     cells = all_cells
     gaps = planner.list_gaps()
+    selectable: list[Cell | Gap] = [*cells, *gaps]
     for pattern in only:
-        if not any(each.is_selected_by(pattern) for each in (*cells, *gaps)):
+        if not any(each.is_selected_by(pattern) for each in selectable):
             example = f"; a pattern is a part of a cell's name, such as {cells[0].describe()!r}" if cells else ""
             raise UsageError(f"--only: no cell matches {pattern[:60]!r}{example}")
     if only:
