@@ -62,6 +62,7 @@ ALLOWED = {
         "cluster/text/stderr_errors.py",
         "cluster/text/dead_threads.py",
         "cluster/external/servers/check_attempts.py: Traceback (most recent call last):",
+        'cluster/external/servers/check_attempts.py: \\s+File ".+", line \\d+$',
         "cluster/external/servers/disks.py: no space left on device|ENOSPC",
         "cluster/external/servers/host_names.py",
         "cluster/external/servers/redis_client.py",
