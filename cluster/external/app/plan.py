@@ -159,6 +159,8 @@ class _Planner:
         self._servers = {server.node: server for server in file.servers}
         self._units = list_units(baseline.requests)
         self._work = [unit for unit in self._units if baseline.began_us <= unit.sent_us < baseline.ended_us]
+        work = baseline.records.result.work
+        self._counted_kinds = work.kinds if work else ()  # unlike the records, they have no rate limit
         self._tail_us = self._choose_tail_us()
         kinds = defaultdict[str, list[Unit]](list)
         for unit in self._work:
@@ -177,8 +179,7 @@ class _Planner:
 
     def _choose_tail_us(self) -> Micros:
         """Leave even a slow driver the time for two more requests, which show that the application works again."""
-        work = self._baseline.records.result.work
-        successes = sum(kind.succeeded for kind in (work.kinds if work else ()) if kind.is_from_driver)
+        successes = sum(kind.succeeded for kind in self._counted_kinds if kind.is_from_driver)
         interval_us = (self._baseline.ended_us - self._baseline.began_us) // max(1, successes)
         return max(_TAIL_MIN_US, 2 * interval_us)
 
@@ -269,8 +270,7 @@ class _Planner:
 
     def list_restarts(self) -> Iterator[Cell]:
         """Restart one server of each table that others call."""
-        work = self._baseline.records.result.work
-        called = {kind.target for kind in (work.kinds if work else ()) if kind.caller != kind.target}
+        called = {kind.target for kind in self._counted_kinds if kind.caller != kind.target}
         first_servers: dict[str, Server] = {}
         for server in self._servers.values():
             if server.group in called and not server.is_driver:
@@ -287,22 +287,31 @@ class _Planner:
         return min(middle_us, self._work[0].sent_us + _RESTART_AFTER_US) - self._baseline.began_us
 
     def list_gaps(self) -> list[Gap]:
-        work = self._baseline.records.result.work
+        return list(dict.fromkeys([*self._list_unseen_traffic(), *self._list_units_without_row()]))
+
+    def _list_unseen_traffic(self) -> Iterator[Gap]:
         suites = {server.group for server in self._servers.values() if server.is_suite}
-        gaps = []
-        for kind in work.kinds if work else ():
-            # A program that calls itself is never struck, in any protocol.
-            if kind.purpose == "undecoded" and kind.caller != kind.target and kind.caller not in suites:
-                reason = "the traffic is not PostgreSQL, Redis or HTTP/1, or it uses TLS"
-                gaps.append(Gap(f"{kind.caller} to {kind.target}", reason))
+        sizes = Counter(server.group for server in self._servers.values())
+        recorded = {(self._name_table(each.source), each.shape) for each in self._baseline.requests}
+        for kind in self._counted_kinds:
+            is_to_itself = kind.caller == kind.target and sizes[kind.caller] == 1  # this crosses no network
+            if is_to_itself or kind.caller in suites:
+                continue
+            route = f"{kind.caller} to {kind.target}"
+            is_unrecorded = kind.purpose == "real" and (kind.caller, kind.shape) not in recorded
+            if kind.purpose == "undecoded":
+                yield Gap(route, "the traffic is not PostgreSQL, Redis or HTTP/1, or it uses TLS")
+            elif is_unrecorded and self._baseline.records.lacks_requests:
+                yield Gap(route, "the baseline sent too many requests to record every kind; slow the driver down")
+
+    def _list_units_without_row(self) -> Iterator[Gap]:
         covered = {(self._name_route(units[0]), shape) for units in self.kinds for shape in units[0].shapes}
         for unit in self._work:
             route = self._name_route(unit)
             if unit.source not in self._servers:
-                gaps.append(Gap(route, "faultline cannot tell which program sends these requests"))
+                yield Gap(route, "faultline cannot tell which program sends these requests")
             elif self._has_cells(unit.source) and (route, unit.main.shape) not in covered and unit.main.point_key:
-                gaps.append(Gap(route, "a transaction was still open at the end of the baseline; raise --for"))
-        return list(dict.fromkeys(gaps))
+                yield Gap(route, "a transaction was still open at the end of the baseline; raise --for")
 
 
 def _digest(unit: Unit) -> str:

@@ -3,9 +3,13 @@
 # ruff: noqa: S608 - no statement here is ever run
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from tests.cluster.external.app.traffic import USER, Traffic, find_cell
+from cluster.core.types import SECOND
+from cluster.external.app.plan import build_plan
+from cluster.telemetry.traffic import RequestsLogged
+from tests.cluster.external.app.traffic import FILE, USER, Traffic, find_cell
 from tests.cluster.net.decoding.conversations import resp
 
 DEBIT = "UPDATE accounts SET balance = balance - 1 WHERE id = 7"
@@ -106,6 +110,15 @@ def test_words_of_the_table_select_cells(pattern, count):
 
 def test_every_cell_is_selected_by_its_own_name():
     assert all(cell.is_selected_by(cell.describe()) for cell in trade(Traffic()).plan().cells)
+
+
+def test_kind_that_a_rate_limit_has_kept_from_the_records_is_a_gap():
+    traffic = trade(Traffic())
+    traffic.call("SET", "price", "8", source=USER)
+    run = traffic.finish()
+    [logged] = [item for item in run.items if isinstance(item, RequestsLogged)]
+    run.items[run.items.index(logged)] = replace(logged, records=logged.records[:-1], skipped=1)
+    assert [gap.route for gap in build_plan(FILE, run, SECOND).gaps] == ["user to db"]
 
 
 def test_undecoded_traffic_is_a_gap_unless_only_leaves_it_out():
