@@ -48,7 +48,7 @@ class CellStory(msgspec.Struct, frozen=True):
     Attributes:
         is_draining: Whether the check's output was still shrinking when its time ran out.
         clarity: How many of the struck request and the differences are about the check's ID, from 0 to 2.
-        effect: The kinds of write that the fault has added or removed.
+        repeated: The kinds of write that the fault has added, if it has removed none.
     """
 
     headline: str
@@ -56,7 +56,7 @@ class CellStory(msgspec.Struct, frozen=True):
     advice: tuple[str, ...] = ()
     is_draining: bool = False
     clarity: int = 0
-    effect: frozenset[tuple[Mark, Kind]] = frozenset()
+    repeated: frozenset[Kind] = frozenset()
 
 
 def tell_story(file: ServerFile, baseline: Run, cell: Cell, run: Run, diagnosis: Diagnosis) -> CellStory:
@@ -71,7 +71,7 @@ def tell_story(file: ServerFile, baseline: Run, cell: Cell, run: Run, diagnosis:
     lines = tuple(teller.list_lines())
     has_named_difference = any(has_id(line.text, story.followed_id) for line in lines if line.mark != "same")
     clarity = sum((teller.has_struck_trail, has_named_difference))
-    return CellStory(story.headline, lines, advice, is_draining, clarity, teller.summarize_effect())
+    return CellStory(story.headline, lines, advice, is_draining, clarity, teller.list_repeated())
 
 
 class _Teller:
@@ -94,10 +94,8 @@ class _Teller:
     def has_struck_trail(self) -> bool:
         return self._struck is not None and self._struck.main in self._comparison.list_related(self._struck)
 
-    def summarize_effect(self) -> frozenset[tuple[Mark, Kind]]:
-        if self._missing:
-            return frozenset([("missing", self._comparison.identify(self._missing))])
-        return frozenset(("added", self._comparison.identify(unit)) for unit in self._added)
+    def list_repeated(self) -> frozenset[Kind]:
+        return frozenset() if self._missing else frozenset(map(self._comparison.identify, self._added))
 
     def list_lines(self) -> Iterator[Line]:
         difference = self._difference

@@ -16,7 +16,7 @@ from cluster.text.phrases import format_count
 
 @dataclass(eq=False)
 class Failure:
-    """The cells that fail one check, and have the same victim or the same effect. One bug usually explains them.
+    """The cells that fail one check, and have the same victim or the same retry. One bug usually explains them.
 
     Attributes:
         stories: That of each cell.
@@ -137,8 +137,9 @@ class Table:
 def _share_cause(cell: Cell, story: CellStory, other: Cell, other_story: CellStory) -> bool:
     if story.is_draining or other_story.is_draining:  # every long pause leaves a backlog, which is not lost work
         return story.is_draining == other_story.is_draining
-    has_same_effect = bool(story.effect) and story.effect == other_story.effect
-    return has_same_effect or _name_victim(cell) == _name_victim(other)
+    # One retry repeats the same writes wherever the fault strikes. But every way to lose a job omits the same ones.
+    is_same_retry = bool(story.repeated) and story.repeated == other_story.repeated
+    return is_same_retry or _name_victim(cell) == _name_victim(other)
 
 
 def _name_victim(cell: Cell) -> str:

@@ -162,8 +162,7 @@ class _Report:
                 yield "note", f"{cell.describe()}: {note}"
         if table.plan is None or not table.results:
             return
-        # After a violation, only the traffic without a row is worth the room.
+        # After a violation, only the requests without a cell are worth the room.
         is_violated = table.derive_verdict().kind is Verdict.VIOLATION and not has_details
-        untried = wording.list_untried(table)
-        for text in untried[: len(table.plan.gaps)] if is_violated else untried:
+        for text in wording.list_omissions(table) if is_violated else wording.list_untried(table):
             yield "not tried", text

@@ -37,7 +37,8 @@ def describe_baseline(table: Table) -> str:
 def describe_failure(failure: Failure) -> str:
     headline = failure.story.headline
     check = display_check(failure.check)
-    faults = format_count(len(failure.stories), "fault")
+    victims = list(dict.fromkeys(cell.row.caller or cell.row.target for cell in failure.stories))
+    faults = f"{format_count(len(failure.stories), 'fault')} in {join_words(victims)}"
     return f"{headline} ({faults})" if headline.startswith(check) else f"{headline} ({check}, {faults})"
 
 
@@ -55,12 +56,18 @@ def list_exited_drivers(table: Table) -> list[str]:
     return list(dict.fromkeys(names))
 
 
+def list_omissions(table: Table) -> list[str]:
+    """Say which of the baseline's requests have no cell."""
+    assert table.plan is not None
+    omissions = [f"{gap.route}: {gap.reason}" for gap in table.plan.gaps]
+    if table.plan.omitted_count:
+        omissions.append(f"{format_count(table.plan.omitted_count, 'fault')} that --only left out")
+    return omissions
+
+
 def list_untried(table: Table) -> list[str]:
     """Say what even a table of passes has not shown."""
-    assert table.plan is not None
-    untried = [f"{gap.route}: {gap.reason}" for gap in table.plan.gaps]
-    if table.plan.omitted_count:
-        untried.append(f"{format_count(table.plan.omitted_count, 'fault')} that --only left out")
+    untried = list_omissions(table)
     if suites := [server.name for server in table.file.servers if server.is_suite]:
         untried.append(f"the requests of {join_words(suites)}, and recovery, because a suite is stopped at each fault")
     if not table.file.checks:

@@ -4,9 +4,11 @@ import io
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from cluster.core.types import SECOND
+from cluster.external.app.comparison import Kind
 from cluster.external.app.results import CellResult
 from cluster.external.app.story import CellStory, Line
 from cluster.external.app.table import Table
@@ -64,6 +66,14 @@ def test_backlog_is_not_grouped_with_lost_work():
     letters = [fail(table, first).letter, fail(table, second).letter]
     letters.append(fail(table, third, CellStory("order 9 is waiting", (), is_draining=True)).letter)
     assert letters == ["a", "a", "b"]
+
+
+@pytest.mark.parametrize(("repeated", "letter"), [(frozenset(), "b"), (frozenset([Kind("api", "db", ("SET",))]), "a")])
+def test_faults_in_two_programs_share_a_letter_only_if_they_cause_the_same_retry(repeated, letter):
+    table = build_table()
+    story = replace(STORY, repeated=repeated)
+    request, restart = (next(cell for cell in table.cells if cell.row.caller == caller) for caller in ("worker", ""))
+    assert [fail(table, request, story).letter, fail(table, restart, story).letter] == ["a", letter]
 
 
 def test_long_table_shows_its_failures_and_counts_its_passes():
