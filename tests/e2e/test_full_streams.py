@@ -59,6 +59,7 @@ CASES = {
     "export": Case("{here}/whole.flt"),
     "recover": Case("{here}/n3 --to {here}/new"),
     "sim": Case("--seeds 0 --break apply_before_commit --out {here}", VIOLATION),
+    "app": Case("{here}/no.toml", USAGE, has_output=False),
     "debug": Case("1 --steps 200 --do why --do step"),
     "check": Case("{here}/history.jsonl", VIOLATION),
     "compile": Case("--no-such", USAGE, has_output=False),

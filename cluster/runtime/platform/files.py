@@ -56,3 +56,8 @@ def try_add_reader(loop: AbstractEventLoop, fd: int, callback: Callable[[], None
             raise
         return False
     return True
+
+
+def is_kernel_path(path: str) -> bool:
+    """Return whether an absolute path names a device or the kernel's state, and not a stored file."""
+    return path.startswith(("/dev/", "/proc/", "/sys/"))

@@ -6,8 +6,9 @@ import os
 from collections.abc import Iterable
 from contextlib import suppress
 
+from cluster.runtime.platform.files import is_kernel_path
+
 _OWN_PREFIX = "repro-"  # of the repros and pages that the sweep itself saves
-_KERNEL_FOLDERS = ("/dev/", "/proc/", "/sys/")
 
 
 def list_changed_paths(paths: Iterable[str], since_ns: int) -> list[str]:
@@ -26,7 +27,7 @@ def is_own_output(path: str) -> bool:
 
 def _is_ordinary(path: str) -> bool:
     """A program can also open a pipe or an unnamed file again, through /proc."""
-    return path.startswith("/") and not path.startswith(_KERNEL_FOLDERS) and not path.endswith(" (deleted)")
+    return path.startswith("/") and not is_kernel_path(path) and not path.endswith(" (deleted)")
 
 
 def _has_changed(path: str, since_ns: int) -> bool:
