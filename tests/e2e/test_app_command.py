@@ -142,6 +142,16 @@ def test_driver_that_exits_because_of_the_fault_is_no_failure(app, manner, check
 
 
 @needs("native")
+def test_application_that_breaks_late_in_the_baseline_does_not_pass(app):
+    # Without its folder, the depot fails every request. Each cell would have ended by then.
+    breaker = '[server.breaker]\ndriver = true\ncommand = ["sh", "-c", "sleep 8; rm -r {depot.data}/store"]\n'
+    text = describe_customer("patient").replace('"{data}"]', '"{data}/store"]\ninit = ["mkdir", "{data}/store"]')
+    report = app(text + breaker + NO_FINDING, "--for", "10s")
+    assert (report["verdict"], report["cells"]) == ("unknown", [])
+    assert report["reason"].startswith("without any fault, the last `POST /add/letters/?` requests")
+
+
+@needs("native")
 def test_undecoded_traffic_is_not_a_pass(app):
     report = app(describe_customer("patient") + NO_FINDING)
     assert set(list_results(report).values()) == {"pass"}

@@ -123,6 +123,9 @@ class TableSweep:
             hint = baseline.records.result.hint.replace(" (--log-dir)", " (`faultline own`)")
             reason = "; ".join(filter(None, (baseline.reason, hint)))
             return RunVerdict(baseline.verdict, f"without any fault, {reason}")
+        work = baseline.records.result.work
+        if work and work.doubt:  # a cell is shorter, so it could end before the application breaks
+            return RunVerdict(Verdict.UNKNOWN, f"without any fault, {work.doubt}; fix that first")
         stopped = {stop.node for stop in baseline.records.driver_stops}
         for server in self.table.file.servers:
             if server.is_suite and server.node in stopped:
