@@ -77,6 +77,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
         verb = BY_SPELLING.get(name) or (INCIDENT_VERBS_BY_NAME.get(name) if dialect.is_incident else None)
     # A verb for servers, such as `stop`, can elsewhere be a common word for another fault.
     if verb is None or (name in _SUGGESTED_VERBS and not dialect.is_servers and dialect.lab_kind not in verb.labs):
+        _reject_missing_hyphen(first, rest)
         raise UnknownVerb(first, _suggest_verb(name, dialect))
     if dialect.lab_kind not in verb.labs and not (dialect.is_simulated and verb.is_simulated_in(dialect.lab_kind)):
         raise UsageError(_describe_unsupported(verb, dialect.lab_kind))
@@ -146,6 +147,16 @@ def _verb_name(word: Word) -> str:
     """Normalize the spelling of `word`. If it is an alias of a verb, return the verb's canonical name."""
     name = word.key.replace("_", "-")
     return BY_SPELLING[name].verb if name in BY_SPELLING else name
+
+
+def _reject_missing_hyphen(first: Word, rest: list[Word]) -> None:
+    """Raise `ParseError` if the first two words are one verb, as in `lose response` or `lose responses`."""
+    if not rest:
+        return
+    verb = f"{first.key}-{rest[0].key}".removesuffix("s")
+    if verb in BY_SPELLING or verb in INCIDENT_VERBS_BY_NAME:
+        typed = f"{first.text} {rest[0].text}"
+        raise ParseError(first.column, f"unknown command {typed!r} (did you mean {verb!r}?)")
 
 
 def _suggest_verb(verb: str, dialect: Dialect) -> str:

@@ -6,6 +6,7 @@ import itertools
 import math
 from collections.abc import Iterator, Sequence
 
+from cluster.commands.verbs import list_random_kinds
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, Rng
@@ -14,6 +15,16 @@ from cluster.external.targets import MESSAGE_NODES, Servers, TargetKind
 # A partition isolates one node together with a set of its peers. If there are more possible sets than this, `Nemesis`
 # picks one at random instead of using each in turn.
 _ENUMERATED_PEER_SETS_MAX = 1_000
+# The words of `sim --faults` for the same faults. No action can have these names.
+_ALIASES = {"crash": "kill", "cut": "partition"}
+
+
+def resolve_kinds(words: Sequence[str], every_kind: Sequence[str]) -> tuple[str, ...]:
+    """Replace each alias by its kind of fault, and "all" by `every_kind`."""
+    kinds: list[str] = []
+    for word in words:
+        kinds += every_kind if word == "all" else [_ALIASES.get(word, word)]
+    return tuple(dict.fromkeys(kinds))
 
 
 def check_kinds(kinds: Sequence[str], target: TargetKind) -> None:
@@ -24,6 +35,8 @@ def check_kinds(kinds: Sequence[str], target: TargetKind) -> None:
             raise UsageError(f"--nemesis {kind} applies only to a server file (FILE.toml)")
         if kind == "power":
             raise UsageError("--nemesis: a power loss can only be simulated; use `faultline sim --faults power`")
+        if kind not in known and kind in list_random_kinds(target.lab_kind):
+            raise UsageError(f"--nemesis does not inject {kind}; use a --script, or `faultline sim --faults {kind}`")
         if kind not in known:
             hint = did_you_mean(kind, known) or f" (choose from {', '.join(known)})"
             raise UsageError(f"--nemesis: unknown fault {kind[:40]!r}{hint}")

@@ -15,7 +15,7 @@ from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.external.nemesis import check_kinds
+from cluster.external.nemesis import check_kinds, resolve_kinds
 from cluster.external.targets import Servers, kind_of
 from cluster.external.workloads import WORKLOADS
 from cluster.processes.ports import PORTS_PER_LAB_MAX, is_free
@@ -85,7 +85,7 @@ def build_server_spec(
         file = _set_proxy_port(file, name, port)
     check_addresses(file, allows_external=allow_external)
     file = replace(file, servers=tuple(map(resolve_localhost, file.servers)))
-    _check_nemesis(options.nemesis, file)
+    options = replace(options, nemesis=_resolve_nemesis(options.nemesis, file))
     if count_ports(file) > PORTS_PER_LAB_MAX:
         raise UsageError(
             f"{file.path}: the servers and proxies need {count_ports(file)} ports; the limit is {PORTS_PER_LAB_MAX}"
@@ -134,21 +134,35 @@ def dialect_of(spec: LabSpec) -> Dialect:
     return kind_of(spec.user_nodes.servers).build_dialect()
 
 
-def _check_nemesis(kinds: Sequence[str], file: ServerFile) -> None:
+def _resolve_nemesis(words: Sequence[str], file: ServerFile) -> tuple[str, ...]:
+    """Return the kinds of fault that `--nemesis` names. "all" stands for those that these servers allow."""
+    possible = []
+    if "all" in words:
+        possible = [kind for kind in Servers.nemesis_kinds if not _explain_impossible_fault(kind, file)]
+        if not possible:
+            raise UsageError(_explain_impossible_fault("kill", file))
+    kinds = resolve_kinds(words, possible)
     check_kinds(kinds, Servers(file))
-    attached = next((server for server in file.servers if server.is_attached), None)
     for kind in kinds:
-        if attached and kind in ("pause", "kill"):
-            raise UsageError(f"--nemesis cannot pause or kill {attached.name}, which faultline did not start")
-        if kind in ("partition", "blackhole"):
-            if file.fallback_reason and not any(each.proxied for each in file.servers):
-                raise UsageError(f"--nemesis {kind} needs a private network, but {file.fallback_reason}")
-            if len(file.servers) < 2:
-                raise UsageError(f"--nemesis {kind} needs at least 2 servers")
-        if kind == "disk" and (reason := sync_calls.explain_unavailable()):
-            raise UsageError(f"--nemesis disk: {reason}")
-        if kind == "disk" and not any(server.has_disk_faults for server in file.servers):
-            raise UsageError("--nemesis disk needs a server with disk_faults = true")
+        if reason := _explain_impossible_fault(kind, file):
+            raise UsageError(reason)
+    return kinds
+
+
+def _explain_impossible_fault(kind: str, file: ServerFile) -> str:
+    attached = next((server for server in file.servers if server.is_attached), None)
+    if attached and kind in ("pause", "kill"):
+        return f"--nemesis cannot pause or kill {attached.name}, which faultline did not start"
+    if kind in ("partition", "blackhole"):
+        if file.fallback_reason and not any(each.proxied for each in file.servers):
+            return f"--nemesis {kind} needs a private network, but {file.fallback_reason}"
+        if len(file.servers) < 2:
+            return f"--nemesis {kind} needs at least 2 servers"
+    if kind == "disk" and (reason := sync_calls.explain_unavailable()):
+        return f"--nemesis disk: {reason}"
+    if kind == "disk" and not any(server.has_disk_faults for server in file.servers):
+        return "--nemesis disk needs a server with disk_faults = true"
+    return ""
 
 
 def _choose_networks(file: ServerFile) -> ServerFile:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from cluster.commands.normalization import match_name
 from cluster.commands.settings import bug_settings
@@ -54,14 +54,17 @@ def build_template(
     return template
 
 
-def parse_fault_kinds(text: str) -> tuple[str, ...]:
+def parse_fault_kinds(text: str, every_kind: Sequence[str] = FAULTS) -> tuple[str, ...]:
     """Parse "all", "none" or a list such as "crash,partition" into the fault names that a `Setup` stores.
 
-    Aliases are resolved: for example, "partition" is stored as "cut".
+    Aliases are resolved: for example, "partition" is stored as "cut", and "kill" as "crash". "all" stands for
+    `every_kind`, also within a list.
     """
-    known = (*FAULTS, *FAULT_ALIASES, "all", "none")
-    names = (match_name(part, known) or part for part in map(str.strip, text.split(",")))
-    wanted = tuple(dict.fromkeys(FAULT_ALIASES.get(name, name) for name in names))
-    if wanted == ("all",):
-        return FAULTS
+    aliases = FAULT_ALIASES | {"kill": "crash"}  # as in `own --nemesis`
+    known = (*FAULTS, *aliases, "all", "none")
+    names: list[str] = []
+    for word in map(str.strip, text.split(",")):
+        name = match_name(word, known) or word
+        names += every_kind if name == "all" else [name]
+    wanted = tuple(dict.fromkeys(aliases.get(name, name) for name in names))
     return () if wanted == ("none",) else wanted

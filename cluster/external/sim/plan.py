@@ -149,13 +149,12 @@ def _list_possible(kinds: Sequence[str], nodes: Sequence[NodeId]) -> list[str]:
 
 
 def _parse_faults(text: str, options: UserNodeOptions, nodes: Sequence[NodeId]) -> tuple[str, ...]:
-    if text.strip().lower() == "all":
-        kinds = _list_possible(SERVER_KINDS, nodes) if options.servers else FAULT_KINDS
-        return tuple(kind for kind in kinds if not (options.is_ordered and kind in UNORDERED_FAULTS))
+    possible = _list_possible(SERVER_KINDS, nodes) if options.servers else FAULT_KINDS
+    every_kind = [kind for kind in possible if not (options.is_ordered and kind in UNORDERED_FAULTS)]
     words = dict.fromkeys(map(str.strip, text.split(",")))
     actions = [word for word in words if word in kind_of(options.servers).actions]
     others = [word for word in words if word not in actions] or ["none"]
-    return (*map(display_fault_kind, parse_fault_kinds(",".join(others))), *actions)
+    return (*map(display_fault_kind, parse_fault_kinds(",".join(others), every_kind)), *actions)
 
 
 def check_plan(plan: SweepPlan) -> None:

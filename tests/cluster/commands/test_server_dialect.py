@@ -34,6 +34,11 @@ def test_example_of_every_verb_round_trips(verb: Verb) -> None:
     assert parse(command.canonical(), dialect) == command
 
 
+def test_verb_typed_with_a_space_suggests_its_hyphen() -> None:
+    with pytest.raises(UsageError, match="did you mean 'lose-response'"):
+        parse("lose response main-db after COMMIT", SERVERS)
+
+
 def test_delay_is_the_link_fault() -> None:
     assert isinstance(parse("delay main-db 80ms", SERVERS), Latency)
 

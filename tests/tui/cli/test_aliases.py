@@ -5,13 +5,19 @@ from __future__ import annotations
 import importlib
 import json
 import re
+from pathlib import Path
 from typing import Any
 
 import click
 import pytest
 
+from cluster.core.errors import UsageError
+from cluster.external.server_spec import build_server_spec
+from cluster.external.sim.plan import build_plan
 from cluster.sweep.options import parse_fault_kinds
+from cluster.telemetry.specs import UserNodeOptions
 from tui.cli import COMMAND_MODULES, HELP_SECTIONS, run
+from tui.cli.own.options import parse_nemesis
 
 
 def parse(command: str, *arguments: str) -> dict[str, Any]:
@@ -52,6 +58,31 @@ def test_fault_aliases_map_to_stored_names() -> None:
         == ("cut", "slow", "group")
     )
     assert parse_fault_kinds("partition,cut") == ("cut",)
+
+
+def test_faults_accepts_kill_and_all_within_a_list() -> None:
+    def list_kinds(faults: str) -> tuple[str, ...]:
+        return build_plan(UserNodeOptions(command=()), ("n0", "n1"), 2, faults=faults).fault_kinds
+
+    assert list_kinds("kill,crash") == parse_fault_kinds("kill") == ("crash",)
+    assert list_kinds("all,power") == ("partition", "latency", "loss", "pause", "dup", "reorder", "crash", "power")
+    assert parse_fault_kinds("all,crash") == parse_fault_kinds("all")
+
+
+def test_nemesis_accepts_the_words_of_faults() -> None:
+    assert parse_nemesis("crash,cut,kill", has_servers=False) == ("kill", "partition")
+    assert parse_nemesis("all", has_servers=False) == ("partition", "pause", "kill")
+    with pytest.raises(UsageError, match="sim --faults loss"):
+        parse_nemesis("loss", has_servers=False)
+
+
+@pytest.mark.parametrize(("word", "kinds"), [("crash", ("kill",)), ("all", ("pause", "kill"))])
+def test_nemesis_of_a_single_server_has_only_possible_faults(word: str, kinds: tuple[str, ...], tmp_path: Path) -> None:
+    path = tmp_path / "lab.toml"
+    path.write_text('workload = "none"\nserver.a.command = ["sleep", "9"]\nserver.a.ready.command = ["true"]')
+    spec = build_server_spec(str(path), options=UserNodeOptions(command=(), nemesis=(word,)))
+    assert spec.user_nodes is not None
+    assert spec.user_nodes.nemesis == kinds
 
 
 def test_fault_alias_produces_the_same_trace(capsys: pytest.CaptureFixture[str]) -> None:

@@ -19,7 +19,7 @@ import click
 from cluster.commands.quantities import parse_duration, parse_number
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.external.nemesis import check_kinds
+from cluster.external.nemesis import check_kinds, resolve_kinds
 from cluster.external.programs.options import PYTHON_NAME, parse_nodes
 from cluster.external.targets import MESSAGE_NODES
 from cluster.text.input_files import read_text
@@ -133,8 +133,10 @@ def parse_nemesis(text: str, *, has_servers: bool) -> tuple[str, ...]:
     kinds = tuple(dict.fromkeys(text.lower().replace(",", " ").split()))
     if kinds == ("none",):
         return ()
-    if not has_servers:  # their file can name more kinds
-        check_kinds(kinds, MESSAGE_NODES)
+    if has_servers:  # their file decides which kinds there are
+        return kinds
+    kinds = resolve_kinds(kinds, MESSAGE_NODES.nemesis_kinds)
+    check_kinds(kinds, MESSAGE_NODES)
     return kinds
 
 

@@ -196,9 +196,9 @@ def _add_ignored_options(function: Callable[..., int]) -> Callable[..., int]:
 @click.option(
     "--nemesis",
     default="",
-    metavar="partition,pause,kill",
-    shell_complete=complete(lambda _: Servers.nemesis_kinds, is_list=True),
-    help="Inject faults until a check fails. Servers also accept blackhole, disk and their actions.",
+    metavar="partition,pause,crash",
+    shell_complete=complete(lambda _: (*Servers.nemesis_kinds, "crash", "all"), is_list=True),
+    help="Inject faults until a check fails: all, or a list. Servers also accept blackhole, disk and their actions.",
 )
 @click.option(
     "--nemesis-interval",
