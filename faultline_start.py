@@ -15,13 +15,17 @@ from pathlib import Path
 
 # The start script moves the caller's PYTHONPATH here.
 SEARCHED_LAST = "FAULTLINE_PYTHONPATH"
-EXIT_ENVIRONMENT = 4  # the exit code, as in tui/cli/exits.py
+# The exit codes, as in tui/cli/exits.py.
+EXIT_ENVIRONMENT = 4
+EXIT_INTERRUPTED = 130
 
 
 def main() -> None:
     """Run the CLI. An import failure, such as a broken dependency, must not exit with 1, which means "violation"."""
     try:
         _start()
+    except KeyboardInterrupt:  # during the imports, before the CLI can handle it
+        sys.exit(EXIT_INTERRUPTED)
     except Exception as error:  # noqa: BLE001 - it is reported
         if os.environ.get("FAULTLINE_TRACEBACK"):
             sys.excepthook(type(error), error, error.__traceback__)

@@ -8,16 +8,31 @@ from __future__ import annotations
 import multiprocessing
 import os
 import signal
-from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from threading import Thread
-from typing import Literal, cast
+from typing import Literal, ParamSpec, TypeVar, cast
 
 from cluster.core.errors import EnvironmentFailed
 
 _CLEANUP_SECONDS_MAX = 5.0
+
+_Arguments = ParamSpec("_Arguments")
+_Result = TypeVar("_Result")
+
+
+class _Pool(ProcessPoolExecutor):
+    def submit(
+        self, function: Callable[_Arguments, _Result], /, *args: _Arguments.args, **kwargs: _Arguments.kwargs
+    ) -> Future[_Result]:
+        # This can start a worker, which inherits the mask. Ctrl-C during its imports would print a traceback.
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
+        try:
+            return super().submit(function, *args, **kwargs)
+        finally:
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 @contextmanager
@@ -30,7 +45,7 @@ def process_pool(jobs: int, start_method: Literal["spawn", "fork"]) -> Iterator[
     # The constructor starts Python's resource tracker, which inherits the mask. It must outlive a closed terminal.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
     try:
-        pool = ProcessPoolExecutor(jobs, multiprocessing.get_context(start_method), _initialize_worker)
+        pool = _Pool(jobs, multiprocessing.get_context(start_method), _initialize_worker)
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     with pool:
@@ -53,6 +68,7 @@ def process_pool(jobs: int, start_method: Literal["spawn", "fork"]) -> Iterator[
 def _initialize_worker() -> None:
     """Make a worker ignore Ctrl-C, which the parent handles, and exit when the parent does."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
     Thread(target=_exit_with_parent, daemon=True).start()
 
 

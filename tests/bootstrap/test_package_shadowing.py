@@ -40,6 +40,12 @@ def test_shadowing_packages_earlier_on_the_path_are_ignored(tmp_path: Path) -> N
     assert sweep.returncode == 0, sweep.stderr
 
 
+def test_ctrl_c_during_the_imports_prints_no_traceback(tmp_path: Path) -> None:
+    write_package(tmp_path, "click", "raise KeyboardInterrupt")
+    done = start(tmp_path, CHECKOUT)
+    assert (done.returncode, done.stderr) == (130, "")
+
+
 def test_faultline_pythonpath_adds_modules_but_shadows_none(tmp_path: Path) -> None:
     for name in (*PACKAGES, "click", "random"):
         write_package(tmp_path, name, "raise ValueError")

@@ -33,7 +33,7 @@ from tui.cli.app.files import TableFiles
 from tui.cli.app.progress import TableProgress
 from tui.cli.app.report import format_report
 from tui.cli.debug.engine_option import create_engine
-from tui.cli.debug.sweep_progress import interrupt_on_termination
+from tui.cli.debug.sweep_progress import announce_missing_report, interrupt_on_termination
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own.lab_spec import parse_param
 from tui.cli.report_style import ReportStyle
@@ -114,6 +114,7 @@ class _AppCommand(click.Command):
 @click.option("--details", is_flag=True, help="Print every row, and the story of every failing cell.")
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
 @click.pass_context
+@announce_missing_report()
 def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     """Try every fault at every request of your application.
 

@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from cluster.runtime import native
 from cluster.runtime.standard_streams import TerminalText
 from cluster.sweep.totals import BaseTotals
-from tui.cli.exits import GOOD, print_error
+from tui.cli.exits import GOOD, INTERRUPTED, print_error
 
 _ESTIMATE_AFTER_S = 2.0  # until then, starting the workers distorts the estimate of the remaining time
 _LOG_INTERVAL_S = 10.0
@@ -120,6 +120,16 @@ class Progress:
         if self._line_shown:
             self._line_shown = False
             sys.stderr.write(os.linesep)
+
+
+@contextmanager
+def announce_missing_report() -> Iterator[None]:
+    """Explain an interrupt that the sweep has not turned into a report, because it came too early or was repeated."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        print_error("interrupted before the report was ready", INTERRUPTED)
+        raise
 
 
 @contextmanager
