@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+import re
+
 import msgspec
 
 from cluster.core.types import Micros
 from cluster.text.phrases import format_count
 
 _SUMMARY_CHARS_MAX = 200  # it is a headline
+_CANNOT_RUN = (126, 127)  # a shell's exit codes for a program that is not executable, or missing
+# The errors of interpreters and SQL clients for a mistake in the check itself.
+_OWN_ERROR = re.compile(
+    r"(?i)syntax ?error|^usage:|can't open file|cannot find module|no such (?:table|column)"
+    r"|(?:relation|column) \S+ does not exist"
+)
 
 
 class Excerpt(msgspec.Struct, frozen=True):
@@ -66,6 +74,16 @@ class CheckOutput(msgspec.Struct, frozen=True):
     def findings(self) -> Excerpt:
         """The stream that says what is wrong. Standard error often has only a library's warnings."""
         return self.stdout if self.stdout.head else self.stderr
+
+    @property
+    def is_broken(self) -> bool:
+        """Whether the check has failed by an error of its own, before it found anything."""
+        if self.stdout.head or not self.status:
+            return False
+        lines = self.stderr.list_lines()
+        if self.stderr.has_traceback:  # a check can report its finding with `assert`
+            return not any(line.startswith("AssertionError") for line in lines)
+        return self.status in _CANNOT_RUN or any(map(_OWN_ERROR.search, lines))
 
     def document(self) -> dict[str, object]:
         return {

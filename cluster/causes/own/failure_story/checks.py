@@ -34,6 +34,9 @@ def describe_check(records: StoryRecords, view: ClusterView, diagnosis: Diagnosi
         return CheckStory(headline)
     advice = describe_wait(status.output, diagnosis)
     remarks = tuple(_describe_stderr(status.output))
+    if status.output.is_broken and not has_fault and not diagnosis.blames_stop:
+        advice.append("The check's own command seems to be broken: it printed an error, and no finding.")
+        return CheckStory(headline, advice=tuple(advice), remarks=remarks)
     suspicion = _select_stops(records, diagnosis, has_fault=has_fault)
     if suspicion is None:
         return CheckStory(headline, advice=tuple(advice), remarks=remarks)

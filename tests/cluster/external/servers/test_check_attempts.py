@@ -52,3 +52,18 @@ def test_output_is_shrinking_only_if_it_fell_near_the_end(outputs, decline):
 def test_earlier_error_is_no_backlog():
     error = CheckOutput(stderr=build_excerpt(b"cannot\nconnect\n", ()), status=1)
     assert find_decline([(0, error), (5, CheckOutput(build_excerpt(b"job1", ())))]) is None
+
+
+@pytest.mark.parametrize(
+    ("stderr", "status", "is_broken"),
+    [
+        ("Traceback (most recent call last):\nNameError: name 'x' is not defined", 1, True),
+        ("sh: 1: audit: not found", 127, True),
+        ('ERROR:  relation "order" does not exist', 1, True),
+        ("Traceback (most recent call last):\nAssertionError: 3 charges for 4 orders", 1, False),
+        ("the totals differ", 1, False),
+        ("", 1, False),
+    ],
+)
+def test_an_error_of_the_check_is_told_from_a_finding(stderr, status, is_broken):
+    assert CheckOutput(stderr=build_excerpt(stderr.encode(), ()), status=status).is_broken == is_broken
