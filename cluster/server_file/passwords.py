@@ -65,6 +65,10 @@ _BARE_TOKEN = re.compile(
     [\w+/] [^\s"'`;]*"""
 )
 _SQL_EXCERPT = re.compile(r"^(LINE \d+: \.\.\.).*")  # psql can start it in the middle of a password
+# A shell command up to a `; ` that certainly ends it. Any syntax that can nest or hide a quote prevents a match.
+_SIMPLE_COMMAND = re.compile(
+    r"""(?x) (?: [^;'"\\$`(){}\#<\n] | \\. | \$\w++(?!\$) | '[^']*' | " (?: [^"\\$`] | \\. | \$\w )*+ " )++ (?=;\s)"""
+)
 _URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)[^\s/\"]+(?=@)")
 
 
@@ -133,6 +137,17 @@ def mask_credentials(text: str, passwords: Sequence[str] = ()) -> str:
     quote = r"\g<double>\g<single>"
     text = _NAMED_SECRET.sub(rf"\g<name>{quote}{MASK}{quote}", mask_passwords(text, passwords))
     return _URL_PASSWORD.sub(rf"\1{MASK}", text)
+
+
+def mask_shell_command(text: str, passwords: Sequence[str]) -> str:
+    """Like `mask_credentials`, but keep a `;` that follows a secret and separates two commands."""
+    if any(";" in password for password in passwords):  # it may have been typed without quotes
+        return mask_credentials(text, passwords)
+    commands = []
+    while command := _SIMPLE_COMMAND.match(text):
+        commands.append(command[0])
+        text = text[command.end() + len(";") :]
+    return ";".join(mask_credentials(each, passwords) for each in (*commands, text))
 
 
 def mask_source_code(text: str, passwords: Sequence[str]) -> str:

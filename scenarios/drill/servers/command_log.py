@@ -18,7 +18,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.runtime.platform.processes import read_process
-from cluster.server_file.passwords import mask_credentials
+from cluster.server_file.passwords import mask_credentials, mask_shell_command
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.journal import Journal
@@ -93,7 +93,7 @@ class CommandLog:
         """Record that a command has started, and return its index in the journal; None if the console records it."""
         if self._only_actions.fullmatch(command.strip()):
             return None
-        action = DrillAction(Verb.SHELL.value, _shorten(self._mask(command)))
+        action = DrillAction(Verb.SHELL.value, _shorten(mask_shell_command(command, self._passwords)))
         self._journal.actions.append(ActionRecord(at_s, action, "still running", actor=self._actor))
         return len(self._journal.actions) - 1
 

@@ -103,6 +103,22 @@ def test_teammates_text_reaches_the_shell_without_control_characters(tmp_path):
     assert event.isprintable()
 
 
+@pytest.mark.parametrize(
+    ("command", "logged"),
+    [
+        ("export PGPASSWORD=hunter2; psql", "export PGPASSWORD=***; psql"),
+        ('cd "$HOME"; redis-cli -a hunter2; ls', 'cd "$HOME"; redis-cli -a ***; ls'),
+        ("PGPASSWORD='hunter; 2'; psql", "PGPASSWORD='***'; psql"),
+        ("PGPASSWORD=hunter;2 psql", "PGPASSWORD=*** psql"),
+        (r"PGPASSWORD=hunter\; psql", "PGPASSWORD=*** psql"),
+        ("psql 'password=hunter2; host=db'", "psql 'password=*** host=db'"),
+    ],
+)
+def test_masking_keeps_only_a_semicolon_that_ends_a_command(tmp_path, command, logged):
+    [record] = Shell(tmp_path, command).journal.actions
+    assert record.action.argument == logged
+
+
 def test_passwords_are_masked_in_commands_and_statements(tmp_path):
     shell = Shell(tmp_path, "PGPASSWORD=hunter2 psql")
     shell.write(f"{PID}.queries", f"********* QUERY **********\nalter role app password\n'hunter2';\n{'*' * 26}\n")
