@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from contextlib import closing
 
@@ -65,13 +66,22 @@ def _export_script(file: str) -> int:
 
     with closing(open_recording(file)) as recording:
         try:
-            script = format_script(read_used_events(recording))
+            script = format_script(read_used_events(recording), _name_output_file())
         except UsageError as error:
             raise UsageError(f"--to script: {error}") from error
     sys.stdout.buffer.write(script.encode())
     sys.stdout.buffer.flush()
     print_warnings(recording.list_warnings())
     return 0
+
+
+def _name_output_file() -> str:
+    """Return the file to which standard output is redirected, or a placeholder if the system does not name one."""
+    path = os.path.realpath("/dev/stdout")
+    is_named = os.path.isfile(path) and not path.startswith("/dev/")  # macOS resolves it only to /dev/fd/1
+    if not is_named or not path.isprintable():  # a line break would end the script's comment
+        return "FILE"
+    return os.path.relpath(path)
 
 
 def _export_stdin(file: str, node: str, start_number: int) -> int:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -63,3 +66,16 @@ def test_invalid_input_is_a_one_line_usage_error(arguments: list[str], capsys: p
     assert out == ""
     assert err.startswith("faultline: ")
     assert len(err.splitlines()) == 1
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux names the file of a descriptor")
+def test_script_names_the_file_to_which_it_is_redirected(tmp_path: Path) -> None:
+    program = "from tui.cli.lab.export import _name_output_file; print(_name_output_file())"
+    command = [sys.executable, "-c", program]
+    environment = os.environ | {"PYTHONPATH": str(Path(__file__).parents[4])}
+    path = tmp_path / "faults.txt"
+    with path.open("w") as file:
+        subprocess.run(command, cwd=tmp_path, env=environment, stdout=file, check=True)
+    assert path.read_text() == "faults.txt\n"
+    assert subprocess.check_output(command, env=environment) == b"FILE\n"
