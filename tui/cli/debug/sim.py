@@ -156,7 +156,8 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     type=Duration(),
     metavar="DURATION",
     help="With PROGRAM or servers: Search for this much real time, on all cores. Each seed has its own mix of "
-    "overlapping faults, actions, load and settings.",
+    "overlapping faults, actions, load and settings. Shrinking the failures then adds at most half that time, or 1m if "
+    "that is more.",
 )
 @click.option(
     "--steps",

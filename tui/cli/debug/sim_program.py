@@ -25,7 +25,7 @@ from cluster.external.sim.run.state_options import parse_state_options
 from cluster.external.sim.search.known import load_known_failures
 from cluster.external.sim.search.recheck import recheck
 from cluster.external.sim.search.report import ProgramReport, build_program_report
-from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
+from cluster.external.sim.search.sweep import limit_overtime_s, open_program, open_servers, sweep_program
 from cluster.external.sim.search.totals import ProgramTotals
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.external.sim.servers.variants import omit_unlisted_params, read_exploration
@@ -38,6 +38,7 @@ from cluster.sweep.engines import Engine
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.skips import RunWarning
+from cluster.text.durations import format_minutes
 from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count, join_words
 from tui.cli.debug.sim_coverage import describe_coverage
@@ -52,7 +53,7 @@ from tui.cli.debug.sim_program_report import (
 )
 from tui.cli.debug.sim_servers import load_server_argument, run_with_logs
 from tui.cli.debug.sim_single_run import run_with_progress
-from tui.cli.debug.sweep_progress import Progress
+from tui.cli.debug.sweep_progress import Progress, announce_missing_report
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_param, parse_shared_options
@@ -63,6 +64,7 @@ _STATE_OPTIONS = ("watches", "invariants")
 _EXPLORED_SEEDS = 100_000_000  # the time ends first
 
 
+@announce_missing_report()
 def simulate_program(ctx: click.Context, engine: Engine) -> int:
     """Run the command with the options in `ctx`, print the report, and return the exit code."""
     options = ctx.params
@@ -231,6 +233,8 @@ def _sweep(
         skipped = f"{totals.known_seeds} known" if totals.known_seeds else ""
         return ", ".join(filter(None, (count, f"{totals.failing_seeds} failing", skipped, busy, *parts)))
 
+    effort = 0 if options["no_shrink"] else options["effort"]
+    _announce_time_limit(wall_max_s, effort)
     progress = Progress(len(seeds))
     with progress.refresh(describe_progress):
         totals = sweep_program(
@@ -240,7 +244,7 @@ def _sweep(
             engine,
             stop_after=_choose_stop(ctx, program),
             wall_max_s=wall_max_s,
-            effort=0 if options["no_shrink"] else options["effort"],
+            effort=effort,
             jobs=options["jobs"] if _is_given(ctx, "jobs") else usable_core_count(),
             out=Path(options["out"]),
             file_suffix="found" if options["repro"] else "",  # never overwrite the repro that was replayed
@@ -272,6 +276,15 @@ def _sweep(
     if report.verdict.code in (VIOLATION, UNKNOWN) and totals.divergence is None and is_early:
         report.notes.append("the sweep stopped early; to look for rarer failures in all seeds, use --stop 0")
     return report
+
+
+def _announce_time_limit(wall_max_s: float, effort: int) -> None:
+    if math.isinf(wall_max_s):
+        return
+    search = format_minutes(math.ceil(wall_max_s))
+    overtime = format_minutes(math.ceil(limit_overtime_s(wall_max_s, effort)))
+    work = "shrinking the failures" if effort else "testing what the failures need"
+    print_error(f"searching for {search} min; {work} can add up to {overtime} min", GOOD)
 
 
 def _load_repro(ctx: click.Context) -> ProgramRepro:

@@ -160,6 +160,8 @@ def _note_rows(failure: FailureGroup) -> list[Row]:
 def _need_rows(failure: FailureGroup, totals: ProgramTotals, label: str = "needs") -> list[Row]:
     if not failure.is_classified:
         return []
+    if failure.has_untested_needs:
+        return [(label, "not tested yet")]
     signature = failure.signature
     needs = signature.describe_needs() if failure.smallest.injected else "no fault"
     if similar := {path for each, path in totals.known.items() if each.kind == failure.kind}:
@@ -234,7 +236,7 @@ def _run_rows(run: Sequence[FailureGroup], totals: ProgramTotals) -> list[Row]:
     rows = [
         *_note_rows(failure),
         *_need_rows(failure, totals),
-        ("shrunk" if failure.is_minimized else "run", f"seed {outcome.setup.seed}: {size}{count} (see --details)"),
+        (_label_run(failure), f"seed {outcome.setup.seed}: {size}{count} (see --details)"),
         *_unfinished_rows(failure),
         ("settings", ", ".join(outcome.setup.list_settings()) if outcome.setup.is_explored else ""),
         ("repro", failure.repro),
@@ -251,10 +253,20 @@ def _run_rows(run: Sequence[FailureGroup], totals: ProgramTotals) -> list[Row]:
     return [(label, text) for label, text in rows if text]
 
 
+def _label_run(failure: FailureGroup) -> str:
+    return "shrunk" if failure.is_minimized and not failure.is_budget_spent else "run"
+
+
 def _unfinished_rows(failure: FailureGroup) -> list[Row]:
     if failure.is_partly_shrunk:
         return [("", "shrinking was interrupted; this is the smallest run so far")]
-    return [("", "the budget ran out; raise --effort to shrink further")] if failure.is_budget_spent else []
+    if not failure.is_budget_spent:
+        return []
+    state = "only partly shrunk" if failure.is_minimized else "not shrunk"
+    rerun = f"to shrink it further, rerun with --seeds {failure.smallest.setup.seed}"
+    if failure.is_out_of_time:  # one seed ends the search early, and shrinking gets the rest of the hour
+        return [("", f"{state}: the time ran out"), ("", f"{rerun} --explore 1h")]
+    return [("", f"{state}: the budget ran out"), ("", f"{rerun} and a higher --effort")]
 
 
 def _next_step_rows(report: ProgramReport, repro: str, argv: Sequence[str], log_dir: str | None) -> list[Row]:
@@ -343,7 +355,7 @@ def _failure_rows(failure: FailureGroup, totals: ProgramTotals, is_sweep: bool, 
         f"final reads from {outcome.ended_us / SECOND:.2f} s",
     ]
     rows += [
-        ("  shrunk" if failure.is_minimized else "  run", f"seed {setup.seed}: {', '.join(size)}"),
+        (f"  {_label_run(failure)}", f"seed {setup.seed}: {', '.join(size)}"),
         *_unfinished_rows(failure),
         ("  setup", ", ".join(settings)),
         *_capped_rows("  faults", format_faults(outcome), _FAULTS_SHOWN_MAX),

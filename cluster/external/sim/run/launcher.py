@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
@@ -14,6 +15,10 @@ from cluster.server_file.model import ServerFile
 from cluster.telemetry.traffic import StderrLine
 
 CUT_SHORT: Final = "cut-short"  # the code of a run that its `Cutoff` has stopped
+
+
+class OutOfTime(Exception):
+    """A run has passed its launcher's deadline. It has no outcome, because no replay would stop at the same point."""
 
 
 class Cutoff(NamedTuple):
@@ -38,6 +43,7 @@ class Launcher(NamedTuple):
     is_in_sweep: bool = False  # see `CustomInvariant`
     turns_before_hang: int | None = None  # in an earlier run of the same setup
     cutoff: Cutoff | None = None
+    deadline_s: float = math.inf  # the `time.monotonic()` at which a run raises `OutOfTime`
     log_setup_step: Callable[[StderrLine], None] | None = None  # no event has these lines
     opened_ns: int = 0  # the real time before the first run of servers, to find the files that have changed since
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 import shlex
 import sys
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -35,7 +36,7 @@ from cluster.external.protocol.outbox import Clock
 from cluster.external.router.invariant_files import load_invariants
 from cluster.external.sim.run.commands import CommandRunner
 from cluster.external.sim.run.diagnostics import explain_lost_term, list_disk_notes
-from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher
+from cluster.external.sim.run.launcher import CUT_SHORT, Cutoff, Launcher, OutOfTime
 from cluster.external.sim.run.operations import Invocations, KeyedRngs, PlannedGenerator
 from cluster.external.sim.run.outcome import (
     BREAKPOINT_NOTE,
@@ -259,6 +260,8 @@ class Run(ABC):
                 self._tick(must_report=self._ticks % _TICKS_PER_REPORT == 0)
                 if self._launcher.cutoff:
                     self._apply_cutoff(self._launcher.cutoff)
+                if time.monotonic() >= self._launcher.deadline_s:
+                    raise OutOfTime
 
     def _apply_cutoff(self, cutoff: Cutoff) -> None:
         deadline_us = self._began_us + self._ended_us + cutoff.wait_us

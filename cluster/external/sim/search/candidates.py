@@ -9,6 +9,7 @@ Invariant: an outcome is stored and paid for only when the caller takes it, so t
 from __future__ import annotations
 
 import itertools
+import math
 import os
 import signal
 import time
@@ -46,10 +47,12 @@ class CandidateRunner(ExitStack):
 
     Attributes:
         known: Each candidate that has run, and its outcome, or None if a node failed to start.
+        stop_at_s: The `time.monotonic()` after which a search should try no further candidate.
     """
 
-    def __init__(self, launcher: Launcher, jobs: int = 1) -> None:
+    def __init__(self, launcher: Launcher, jobs: int = 1, stop_at_s: float = math.inf) -> None:
         super().__init__()
+        self.stop_at_s = stop_at_s
         self.known: list[tuple[Candidate, ProgramOutcome | None]] = []
         self.launcher = launcher
         self._workers_max = jobs - 1
@@ -57,6 +60,14 @@ class CandidateRunner(ExitStack):
         self._futures: set[Future[ProgramOutcome | None]] = set()
         self._rejected = 0  # in a row
         self._began_s = time.monotonic()
+
+    @property
+    def is_late(self) -> bool:
+        return time.monotonic() >= self.stop_at_s
+
+    @property
+    def cost(self) -> int:
+        return sum(outcome.cost for _, outcome in self.known if outcome)
 
     def run_each(self, candidates: Iterator[Candidate]) -> Generator[ProgramOutcome | None, None, None]:
         """Yield the outcomes in order. Close the generator to cancel the runs that began early."""
@@ -104,12 +115,7 @@ class CandidateRunner(ExitStack):
             return None
         with suppress(OSError, BrokenExecutor, NotImplementedError):  # the last one means that there are no semaphores
             self._pool = self._pool or self.enter_context(process_pool(self._workers_max, "spawn"))
-            # A new worker inherits the mask. Ctrl-C during its imports would print a traceback.
-            mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
-            try:
-                future = self._pool.submit(_run_in_worker, self.launcher, candidate, lease)
-            finally:
-                signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+            future = self._pool.submit(_run_in_worker, self.launcher, candidate, lease)
             self._futures = {future, *(each for each in self._futures if not each.done())}
             return future
         return None
@@ -126,9 +132,8 @@ def _answers(outcome: ProgramOutcome, used: Cutoff | None, wanted: Cutoff | None
 
 
 def _run_in_worker(launcher: Launcher, candidate: Candidate, lease: str) -> ProgramOutcome | None:
-    # The nodes would inherit a blocked or ignored signal, but not a handler.
+    # The nodes would inherit an ignored signal, but not a handler.
     signal.signal(signal.SIGINT, lambda *_: None)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
     return _run(launcher, candidate, lease)
 
 

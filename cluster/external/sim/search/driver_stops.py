@@ -23,7 +23,7 @@ _DELAYS_US = (37 * MS, 113 * MS, 271 * MS, 589 * MS)
 
 class StopTest:
     def __init__(self, launcher: Launcher) -> None:
-        self._launcher = launcher
+        self.launcher = launcher
         self._results: dict[tuple[str, tuple[str, str]], bool] = {}  # by trace hash and kind
 
     def keeps_cause(self, original: ProgramOutcome, kind: tuple[str, str], edited: ProgramOutcome) -> bool:
@@ -31,7 +31,7 @@ class StopTest:
         return edited is original or not self.is_cause(edited, kind) or self.is_cause(original, kind)
 
     def is_cause(self, outcome: ProgramOutcome, kind: tuple[str, str]) -> bool:
-        if kind[0] not in self._launcher.kind.checks or not self._launcher.kind.drivers:
+        if kind[0] not in self.launcher.kind.checks or not self.launcher.kind.drivers:
             return False
         key = (outcome.trace_hash, kind)
         if key not in self._results:
@@ -40,7 +40,7 @@ class StopTest:
 
     def _test(self, outcome: ProgramOutcome, kind: tuple[str, str]) -> bool:
         records = StoryRecords()
-        run_program(self._launcher, outcome.setup, records.add)
+        run_program(self.launcher, outcome.setup, records.add)
         suspicion = suspect_stops(records, kind[0])
         if suspicion is None:
             return False
@@ -49,7 +49,7 @@ class StopTest:
         return suspicion.reach is Reach.ALL
 
     def _passes_with_later_stop(self, outcome: ProgramOutcome, kind: tuple[str, str]) -> bool:
-        runner = CandidateRunner(self._launcher)
+        runner = CandidateRunner(self.launcher)
         for delay_us in _DELAYS_US:
             setup = replace(outcome.setup, duration_us=outcome.setup.duration_us + delay_us)
             rerun = runner.run_alone(Candidate(setup, None, limit_turns(outcome)))

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -28,7 +29,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
 from cluster.external.application.recovery import RECOVERY_MAX_US
 from cluster.external.sim.driver import record_into, run_program
-from cluster.external.sim.run.launcher import Launcher
+from cluster.external.sim.run.launcher import Launcher, OutOfTime
 from cluster.external.sim.run.outcome import Finding, ProgramOutcome
 from cluster.external.sim.search.changes import Change, Edit, RunChanges, list_records
 from cluster.external.sim.setup import DURATION_MAX_US, ProgramSetup
@@ -74,7 +75,8 @@ def diagnose(
 ) -> Diagnosis:
     """Find the decisive events of a recorded run, with `effort` times the usual budget.
 
-    `progress` receives the number of each rerun, and the budget.
+    `progress` receives the number of each rerun, and the budget. At the launcher's deadline, the causes so far are
+    returned.
     """
     return _Experiments(launcher, outcome, recorded, finding, progress, effort).run()
 
@@ -125,12 +127,8 @@ class _Experiments:
             for changes in self._changes.list_families()
         )
         families = [_Family(changes) for changes in sorted(candidates, key=len) if changes]
-        if families and self._runs_max > 2 and (self._changes.is_exact or self._rerun(()).has_failure):
-            # Each family gets an equal share of the remaining budget, and then whatever the others have left.
-            for index, family in enumerate(families):
-                self._search(family, self._runs + (self._runs_max - self._runs) // (len(families) - index))
-            for family in families:
-                self._search(family, self._runs_max)
+        with suppress(OutOfTime):
+            self._search_all(families)
         causes = _rank([family.found for family in families], self._early_faults)
         if self._finding.code == UNRECOVERED:  # the likely bug is a missing retry
             causes.sort(key=lambda cause: cause.kind != "lost")
@@ -142,12 +140,20 @@ class _Experiments:
             untested=sum(len(batch) for family in families if not family.is_done for batch in family.batches),
         )
 
+    def _search_all(self, families: Sequence[_Family]) -> None:
+        if families and self._runs_max > 2 and (self._changes.is_exact or self._rerun(()).has_failure):
+            # Each family gets an equal share of the remaining budget, and then whatever the others have left.
+            for index, family in enumerate(families):
+                self._search(family, self._runs + (self._runs_max - self._runs) // (len(families) - index))
+            for family in families:
+                self._search(family, self._runs_max)
+
     def _search(self, family: _Family, runs_max: int) -> None:
         """Test the family's batches. If the failure survives a batch, none of its changes is tried alone."""
         batches = family.batches
         while not family.is_done and self._can_rerun(runs_max - bool(batches[0][0].control)):
-            batch = batches.pop(0)
-            rerun = self._rerun(change.undo for change in batch)
+            rerun = self._rerun(change.undo for change in batches[0])
+            batch = batches.pop(0)  # only now, so that it counts as untested if the time runs out
             if rerun.has_failure:
                 continue
             change = batch[0]

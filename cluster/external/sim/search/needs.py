@@ -25,12 +25,12 @@ from cluster.commands import model
 from cluster.commands.command import BaseCommand
 from cluster.commands.script import ScriptLine
 from cluster.external.checking.checkers import NO_CRASHES, RECOVERY
-from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.run.signature import Signature, list_needs, sign
 from cluster.external.sim.search import edits
 from cluster.external.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
 from cluster.external.sim.search.driver_stops import StopTest
+from cluster.external.sim.search.rerun_budget import RerunBudget
 from cluster.external.sim.search.shrink import limit_turns, shrink
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.external.targets import kind_of
@@ -39,21 +39,31 @@ from cluster.telemetry.script.schedule import executed_command
 
 
 class Classified(NamedTuple):
-    """A failure's signature, a run of its seed that has only those needs, and the repro that makes it known, or ""."""
+    """A failure's signature, a run of its seed that has only those needs, and the repro that makes it known, or "".
+
+    Unless `is_tested`, the signature has kinds of fault that no rerun has tried to drop.
+    """
 
     signature: Signature
     run: ProgramOutcome
     known_as: str
+    is_tested: bool = True
 
 
 def classify_failures(
-    launcher: Launcher, outcome: ProgramOutcome, known: Mapping[Signature, str]
+    runner: CandidateRunner,
+    outcome: ProgramOutcome,
+    known: Mapping[Signature, str],
+    budget: RerunBudget | None = None,
+    reported: Collection[Signature] = (),
 ) -> dict[tuple[str, str], Classified]:
-    """Classify each violation of a seed, by its kind. The result depends only on the seed and on `known`.
+    """Classify each violation of a seed, by its kind. `runner` must be new.
+
+    One bug often fails several checks, which then share their reruns. `reported` has the tested signatures so
+    far, which decide how much of the `budget` a failure may spend.
 
     A check reports only one failure, and a failure can end a run. So any further kind that a rerun shows is included.
     """
-    runner = CandidateRunner(launcher)  # one bug often fails several checks, which then share their reruns
     classes: dict[tuple[str, str], Classified] = {}
     while True:
         # Without a line of its script, even a correct system may fail.
@@ -65,13 +75,43 @@ def classify_failures(
         if failure is None:
             return {kind: _adopt(each, classes.values()) for kind, each in classes.items()}
         run, kind = failure
-        run = _Reduction(runner, run, kind).reduce(known)
+        if budget is None or any(each.covers(sign(run, kind)) for each in known):
+            classes[kind] = _classify(runner, run, kind, known)
+        else:
+            classes[kind] = _classify_within_budget(runner, run, kind, budget, reported)
+
+
+def _classify(
+    runner: CandidateRunner, run: ProgramOutcome, kind: tuple[str, str], known: Mapping[Signature, str]
+) -> Classified:
+    run = _Reduction(runner, run, kind).reduce(known)
+    signature = sign(run, kind)
+    if signature not in known and any(each.covers(signature) for each in known):
+        # It looks like a known failure, but needs more. If the reruns were only unlucky, finer edits will show it.
+        shrunk = shrink(runner.launcher, run, kind, lambda _: None).best
+        run = _Reduction(runner, shrunk, kind).reduce(known)
         signature = sign(run, kind)
-        if signature not in known and any(each.covers(signature) for each in known):
-            # It looks like a known failure, but needs more. If the reruns were only unlucky, finer edits will show it.
-            run = _Reduction(runner, shrink(launcher, run, kind, lambda _: None).best, kind).reduce(known)
-            signature = sign(run, kind)
-        classes[kind] = Classified(signature, run, known.get(signature, ""))
+    return Classified(signature, run, known.get(signature, ""), is_tested=not runner.is_late)
+
+
+def _classify_within_budget(
+    runner: CandidateRunner,
+    run: ProgramOutcome,
+    kind: tuple[str, str],
+    budget: RerunBudget,
+    reported: Collection[Signature],
+) -> Classified:
+    signature = sign(run, kind)
+    suspects = [each for each in reported if each.covers(signature)]
+    earlier_cost = runner.cost
+    if budget.allows_test(len(signature.needs) * run.cost, is_repeat=bool(suspects)):
+        classified = _classify(runner, run, kind, known={})
+        budget.test_cost += runner.cost - earlier_cost
+        return classified
+    if suspects and budget.allows_probe():
+        run = _Reduction(runner, run, kind).probe(suspects)
+        budget.probe_cost += runner.cost - earlier_cost
+    return Classified(sign(run, kind), run, known_as="", is_tested=False)
 
 
 def _adopt(failure: Classified, others: Iterable[Classified]) -> Classified:
@@ -83,9 +123,14 @@ def _adopt(failure: Classified, others: Iterable[Classified]) -> Classified:
     return failure._replace(known_as=known_as)
 
 
+def reduce_to_needs(runner: CandidateRunner, failing: ProgramOutcome, kind: tuple[str, str]) -> ProgramOutcome:
+    """Return a run of the same seed that has only the kinds of fault that its failure needs."""
+    return _Reduction(runner, failing, kind).reduce(())
+
+
 def drop_unneeded_kinds(runner: CandidateRunner, shrunk: ProgramOutcome, kind: tuple[str, str]) -> ProgramOutcome:
     """Test the needs of a shrunk run again. It has fewer races to miss, and shrinking never tries a plain crash."""
-    return _Reduction(runner, shrunk, kind).reduce(()) if "power" in list_needs(shrunk.injected) else shrunk
+    return reduce_to_needs(runner, shrunk, kind) if "power" in list_needs(shrunk.injected) else shrunk
 
 
 def _is_usable(run: ProgramOutcome | None) -> TypeGuard[ProgramOutcome]:
@@ -112,6 +157,12 @@ class _Reduction:
         self._drop_each(set(self._signature.needs) - first)
         return self._run
 
+    def probe(self, suspects: Collection[Signature]) -> ProgramOutcome:
+        """Rerun once without the needs of the suspects. Return that run if it still fails, or else the original."""
+        dropped = {name for each in suspects for name in each.needs}
+        self._try(set(self._signature.needs) - dropped)
+        return self._run
+
     def _drop_each(self, names: Collection[str]) -> None:
         # A failure that a plain crash can cause is the worse one, so it must not count as one of a power loss.
         for name in sorted(names, key=lambda name: (name != "power", name)):
@@ -123,6 +174,8 @@ class _Reduction:
         """Continue with the run that has only these kinds of fault, if it fails in the same way."""
         if set(self._signature.needs) <= set(needs):
             return True
+        if self._runner.is_late:
+            return False
         kind, before = self._signature.kind, self._run.setup
         setup = _keep_only(before, needs)
         # A server file's own check may demand what a scripted action does, and would then fail for another reason.

@@ -135,6 +135,9 @@ def build_program_report(
         for name, each in totals.action_failures.items()
         if name in plan.fault_kinds and not plan.exploration  # its coverage counts them
     ]
+    if totals.presumed_failures:
+        failures = format_count(totals.presumed_failures, "failure")
+        notes.append(f"counted {failures} with an earlier one of the same check, without testing their needs")
     # Shrinking removes random faults, which changes the IDs of the others.
     failure_notes = [note for group in totals.groups.values() for note in group.notes]
     return ProgramReport(

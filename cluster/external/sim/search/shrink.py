@@ -17,7 +17,8 @@ Check any change with `faultline bench shrink`.
 
 Invariants:
 - The result is a complete run with the same kind of finding, and no more operations or faults than the original.
-- The budget counts runs and steps, not time, so the result is the same on every machine.
+- The budget counts runs and steps, not time, so the result is the same on every machine. Only `--explore`, which
+  promises to end in time, also stops the search by the clock.
 """
 
 from __future__ import annotations
@@ -164,6 +165,8 @@ class Shrinker:
         self._keep(min([failing, *filter(self._fails, earlier)], key=lambda each: _size(self._trim(each))))
 
     def is_budget_spent(self) -> bool:
+        if self._runner.is_late:
+            return True
         return len(self._runner.known) - self._earlier_runs >= self._runs_max or self._cost >= self._cost_max
 
     @property

@@ -6,6 +6,7 @@ Invariants:
 - A vacuous seed never counts as a pass.
 - Each group of failures has one repro file, named after its first seed. It is removed only if the group is merged into
   another.
+- Shrinking and explaining end at most `limit_overtime_s` after the time for the search.
 """
 
 from __future__ import annotations
@@ -34,12 +35,13 @@ from cluster.external.sim.repros.dependencies import list_params
 from cluster.external.sim.repros.repro import Program, ServerProgram, identify_program
 from cluster.external.sim.run.launcher import Launcher
 from cluster.external.sim.run.outcome import Extension, ProgramOutcome, RunStopped, TurnWatcher
-from cluster.external.sim.run.signature import Signature
+from cluster.external.sim.run.signature import Signature, sign
 from cluster.external.sim.run.state_options import StateOptions
 from cluster.external.sim.runtimes.children import stop_fork_servers
 from cluster.external.sim.runtimes.choice import choose_runtime
 from cluster.external.sim.runtimes.native.launch import ServerRuntime
 from cluster.external.sim.runtimes.turns import Turn
+from cluster.external.sim.search.candidates import CandidateRunner
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.experiments import wait_for_recovery
 from cluster.external.sim.search.known import replay_known
@@ -55,6 +57,8 @@ from cluster.telemetry.script.results import LineResult
 
 _NO_STATE_OPTIONS = StateOptions()
 _SURGE_MESSAGES_PER_NODE_S = 500
+_OVERTIME_SHARE = 0.5  # of the time for the search, which thus stays the larger part
+_OVERTIME_MIN_S = 60  # twice the median time to shrink and explain a seed in `faultline bench shrink`
 
 
 class _SeedResult(NamedTuple):
@@ -99,6 +103,11 @@ def open_servers(
         yield ServerProgram(launcher, identity, file)
 
 
+def limit_overtime_s(wall_max_s: float, effort: int) -> float:
+    """Return how long a search of `wall_max_s` may then test, shrink and explain its failures."""
+    return max(1, effort) * max(_OVERTIME_MIN_S, _OVERTIME_SHARE * wall_max_s)
+
+
 def sweep_program(
     program: Program,
     plan: SweepPlan,
@@ -124,11 +133,13 @@ def sweep_program(
     and 0 saves the failures as they were found. Shrinking uses up to `jobs` processes. The failures in `known` are only
     counted. With any of those, and in an exploration, the failures of one kind are told apart by their signatures.
     `notify` receives early advice. With `out`, `notify_failure` receives a sentence as soon as a new kind of failure is
-    found, and another once it is saved.
+    found, and another once it is saved. No seed starts after `wall_max_s`.
     """
     program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
     totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
-    totals.wall_max_s, totals.known = wall_max_s, known
+    totals.known = known
+    totals.rerun_budget.search_s = wall_max_s
+    search_end_s = time.monotonic() + wall_max_s
     repros = (
         None
         if out is None
@@ -142,7 +153,7 @@ def sweep_program(
         outcome = result.outcome
         _reject_unusable_code(outcome, totals, is_first=not is_verified)
         latest = outcome
-        _count_seed(program.launcher, result, totals)
+        _count_seed(program.launcher, plan, result, totals, search_end_s)
         _announce_incomplete_invariants(totals, seeds, notify)
         _announce_missing_service(outcome, seeds, notify)
 
@@ -150,7 +161,8 @@ def sweep_program(
         nonlocal is_verified
         seed = latest.setup.seed
         # Whether a vacuous seed is a failure depends on the other seeds.
-        found = [each for each in totals.groups.values() if each.seeds == [seed] and each.kind not in VACUOUS_KINDS]
+        groups = (each for each in totals.groups.values() if each.kind not in VACUOUS_KINDS)
+        found = [each for each in groups if each.first.setup.seed == seed]
         if found and repros is not None:
             repros.save_early(found)
             is_verified |= not was_stopped(latest)
@@ -158,6 +170,7 @@ def sweep_program(
             totals.begin(f"repeating seed {seed}")
             totals.divergence = find_divergence(program.launcher, latest)
             is_verified = True
+        totals.is_late = time.monotonic() >= search_end_s
         totals.begin(f"running seed {min(seed + 1, seeds[-1])}")
         progress(totals)
 
@@ -176,7 +189,7 @@ def sweep_program(
         if repros is not None:
             if vacuous is not None and vacuous.finding.code == UNRECOVERED:
                 repros.save_early([vacuous])
-            repros.finish()
+            repros.finish(search_end_s + limit_overtime_s(wall_max_s, effort))
         if vacuous is not None:
             totals.quote_vacuous(vacuous.smallest)
         _replay_known_failures(program, totals)
@@ -190,14 +203,35 @@ def sweep_program(
     return totals
 
 
-def _count_seed(launcher: Launcher, result: _SeedResult, totals: ProgramTotals) -> None:
+def _count_seed(
+    launcher: Launcher, plan: SweepPlan, result: _SeedResult, totals: ProgramTotals, search_end_s: float
+) -> None:
     outcome, classes = result
     try:
         if classes is None:
             totals.begin(f"seed {outcome.setup.seed} failed; testing what it needs")
-            classes = classify_failures(launcher, outcome, totals.known)
+            if _has_rerun_budget(plan, outcome, totals.known):
+                classes = _classify_within_budget(launcher, outcome, totals, search_end_s)
+            else:
+                classes = classify_failures(CandidateRunner(launcher), outcome, totals.known)
     finally:  # an interrupt must not lose the failure
         totals.add(outcome, classes or {})
+
+
+def _has_rerun_budget(plan: SweepPlan, outcome: ProgramOutcome, known: Mapping[Signature, str]) -> bool:
+    """Whether a failure is known decides the verdict, so a seed that may have one gets all the reruns that it needs."""
+    signatures = (sign(outcome, finding.kind) for finding in outcome.findings)
+    may_be_known = any(each.covers(signature) for signature in signatures for each in known)
+    return plan.exploration is not None and not may_be_known
+
+
+def _classify_within_budget(
+    launcher: Launcher, outcome: ProgramOutcome, totals: ProgramTotals, search_end_s: float
+) -> dict[tuple[str, str], Classified]:
+    """Only the sweep's own process spends the budget, in seed order, so the number of workers changes no result."""
+    runner = CandidateRunner(launcher, stop_at_s=search_end_s)
+    reported = [group.signature for group in totals.violations if not group.has_untested_needs]
+    return classify_failures(runner, outcome, totals.known, totals.rerun_budget, reported)
 
 
 def _replay_known_failures(program: Program, totals: ProgramTotals) -> None:
@@ -268,10 +302,12 @@ def _run_and_classify(
     seed: int,
 ) -> _SeedResult:
     outcome = _run_seed(launcher, plan, watch, first_seed, seed)
-    if not (plan.exploration or known):
+    if not outcome.findings or not (plan.exploration or known):
         return _SeedResult(outcome, {})
     is_new = any(finding.kind not in seen for finding in outcome.findings)
-    return _SeedResult(outcome, None if is_new else classify_failures(launcher, outcome, known))
+    if is_new or _has_rerun_budget(plan, outcome, known):
+        return _SeedResult(outcome, None)
+    return _SeedResult(outcome, classify_failures(CandidateRunner(launcher), outcome, known))
 
 
 def _run_seed(

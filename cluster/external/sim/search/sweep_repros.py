@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import re
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -18,6 +19,7 @@ from cluster.external.checking.checkers import NO_CRASHES
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.plan import SweepPlan
 from cluster.external.sim.repros.repro import Program, ProgramRepro
+from cluster.external.sim.run.launcher import OutOfTime
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.external.sim.run.signature import Signature, sign
 from cluster.external.sim.search import lateness
@@ -26,7 +28,7 @@ from cluster.external.sim.search.candidates import CandidateRunner
 from cluster.external.sim.search.determinism import find_divergence
 from cluster.external.sim.search.driver_stops import StopTest
 from cluster.external.sim.search.experiments import diagnose, skip_experiments
-from cluster.external.sim.search.needs import drop_unneeded_kinds
+from cluster.external.sim.search.needs import drop_unneeded_kinds, reduce_to_needs
 from cluster.external.sim.search.shrink import Shrinker, scale_budget, shrink
 from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
 from cluster.external.targets import kind_of
@@ -36,6 +38,10 @@ from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.server_names import substitute_names
 from cluster.text.output_files import write_atomically
 from cluster.text.phrases import format_count
+
+# Under a deadline, a failure gets at least this time, if so much is left. With less, few would be shrunk at all.
+_FAILURE_TIME_MIN_S = 60
+_SHRINKING_SHARE = 0.6  # of a failure's time; the rest is for the runs that save and explain the result
 
 
 class SweepRepros:
@@ -101,18 +107,23 @@ class SweepRepros:
         is_hang = group.first.find((UNKNOWN, HANG))
         return self._effort > 0 and (self._program.launcher.runtime.shrinks_hangs or not is_hang)
 
-    def finish(self) -> None:
-        """Shrink and explain each group. After an interrupt, only save what has been achieved."""
+    def finish(self, deadline_s: float) -> None:
+        """Shrink and explain each group, until `time.monotonic()` reaches `deadline_s`.
+
+        After an interrupt, only save what has been achieved.
+        """
         totals = self._totals
+        launcher = self._program.launcher._replace(deadline_s=deadline_s)
+        self._program = replace(self._program, launcher=launcher)
+        self._stops.launcher = launcher
         self._merge_groups()
         # The runs that show a late violation usually have the earlier ones too, which are then nearly shrunk as well.
         waiting = sorted(totals.groups.values(), key=lambda group: -group.first.violated_us.get(group.kind[0], 0))
         try:
-            with CandidateRunner(self._program.launcher, self._jobs) as runner:
+            with CandidateRunner(launcher, self._jobs) as runner:
                 while waiting and not totals.interrupted and not totals.divergence:
                     group = waiting.pop(0)
-                    self._refine(group, runner)
-                    self._test_lateness(group)
+                    self._refine_in_time(group, runner, groups_left=1 + len(waiting))
         except KeyboardInterrupt:
             totals.interrupted = True
         for group in waiting:
@@ -132,7 +143,7 @@ class SweepRepros:
     def _save_interrupted(self, group: FailureGroup) -> None:
         """Save the smallest run so far. After a second interrupt, keep the file as it is."""
         launcher = self._program.launcher._replace(is_fresh=True)
-        with suppress(KeyboardInterrupt, EnvironmentFailed):
+        with suppress(KeyboardInterrupt, EnvironmentFailed, OutOfTime):
             if group.saved is None and not launcher.kind.is_quick:  # recording a whole seed can take a minute
                 self._save(group, (), skip_experiments(group.finding))
             elif group.saved is None or group.saved[0] is not group.smallest:
@@ -145,13 +156,41 @@ class SweepRepros:
                 if complete.find(group.kind):
                     group.smallest = complete
                     self._save(group, recorded, skip_experiments(group.finding))
-        if group.saved is not None and group.saved[0] is not group.smallest:
-            group.is_minimized = group.is_partly_shrunk = group.is_budget_spent = False
-        group.smallest, group.diagnosis = group.saved or (group.first, None)
+        _revert_to_saved(group)
 
-    def _refine(self, group: FailureGroup, runner: CandidateRunner) -> None:
+    def _refine_in_time(self, group: FailureGroup, runner: CandidateRunner, groups_left: int) -> None:
+        """Give the group its share of the time before the launcher's deadline."""
+        now_s = time.monotonic()
+        left_s = runner.launcher.deadline_s - now_s
+        share_s = min(left_s, max(left_s / groups_left, _FAILURE_TIME_MIN_S))
+        runner.stop_at_s = now_s + _SHRINKING_SHARE * share_s
+        try:
+            if left_s <= 0:
+                raise OutOfTime
+            self._refine(group, runner, end_s=now_s + share_s)
+            self._test_lateness(group)
+        except OutOfTime:
+            _revert_to_saved(group)
+            if self._can_shrink(group) and not group.is_minimized:
+                group.is_budget_spent = group.is_out_of_time = True
+
+    def _test_needs(self, group: FailureGroup, runner: CandidateRunner) -> None:
+        """Do the reruns for which the search had no budget."""
+        self._totals.begin(f"testing what seed {group.first.setup.seed} needs")
+        group.smallest = reduce_to_needs(runner, group.first, group.kind)
+        is_complete = not runner.is_late
+        if recorded := self._record(group.smallest):
+            self._save(group, recorded, self._test_stop(group, skip_experiments(group.finding)))
+            group.first = group.smallest
+            group.has_untested_needs = not is_complete
+
+    def _refine(self, group: FailureGroup, runner: CandidateRunner, end_s: float) -> None:
+        if group.has_untested_needs:
+            self._test_needs(group, runner)
+        if self._totals.divergence:
+            return
         totals = self._totals
-        launcher = self._program.launcher
+        launcher = self._program.launcher._replace(deadline_s=end_s)
         seed = group.smallest.setup.seed
         if not self._can_shrink(group):
             group.smallest = group.first
@@ -176,6 +215,7 @@ class SweepRepros:
             if group.is_classified:
                 group.smallest = drop_unneeded_kinds(runner, search.best, group.kind)
             group.is_budget_spent = search.is_budget_spent()
+            group.is_out_of_time = runner.is_late
             group.is_minimized, group.is_partly_shrunk = True, False
         if not (recorded := self._record(group.smallest)):
             return
@@ -264,6 +304,13 @@ class SweepRepros:
         while any(str(path) == other.repro for other in self._totals.groups.values()):
             path = path.with_stem(f"{path.stem}-2")  # two kinds can differ only in the characters that a name omits
         return path
+
+
+def _revert_to_saved(group: FailureGroup) -> None:
+    """Make the report describe the run that the group's file holds."""
+    if group.saved is not None and group.saved[0] is not group.smallest:
+        group.is_minimized = group.is_partly_shrunk = group.is_budget_spent = group.is_out_of_time = False
+    group.smallest, group.diagnosis = group.saved or (group.first, None)
 
 
 def _list_signatures(group: FailureGroup) -> tuple[Signature, ...]:

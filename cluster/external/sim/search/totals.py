@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
@@ -19,6 +18,7 @@ from cluster.external.sim.runtimes.turns import Turn
 from cluster.external.sim.search.baseline import is_application_failure
 from cluster.external.sim.search.determinism import Divergence
 from cluster.external.sim.search.needs import Classified
+from cluster.external.sim.search.rerun_budget import RerunBudget
 from cluster.external.sim.setup import ProgramSetup, parse_lines
 from cluster.sweep.seeds import FAILURES_MAX
 from cluster.sweep.totals import BaseTotals
@@ -46,6 +46,7 @@ class FailureGroup(msgspec.Struct):
     Attributes:
         first, smallest: The first run that had the finding, and the simplest one.
         is_classified: Whether those runs have only the kinds of fault that the failure needs.
+        has_untested_needs: Whether they may have more kinds, because the budget or the time allowed no reruns.
         repro, saved: The path of the repro file, and the run and the diagnosis that it holds.
         page, cause_commands: The path of the repro's page, and the command that repeats each cause's experiment. The
             CLI adds them.
@@ -57,9 +58,11 @@ class FailureGroup(msgspec.Struct):
     seeds: list[int] = []
     count: int = 0
     is_classified: bool = False
+    has_untested_needs: bool = False
     is_minimized: bool = False
     is_partly_shrunk: bool = False  # until an interrupt
     is_budget_spent: bool = False  # by shrinking
+    is_out_of_time: bool = False  # whether that budget was the time that `--explore` allows
     diagnosis: Diagnosis | None = None
     repro: str = ""
     saved: tuple[ProgramOutcome, Diagnosis | None] | None = None
@@ -118,6 +121,7 @@ class ProgramTotals(BaseTotals):
         known, known_counts: The repro of each known failure, and in how many seeds it was seen.
         known_warnings: One for each known failure that some seed has matched, but that its repro does not show.
         known_seeds: The number of seeds that had only known failures. They are not among `violating_seeds`.
+        presumed_failures: The number of failures that were counted with an earlier one without a test of their needs.
         stopped_seeds: The number of seeds without a violation that a loop or a limit has stopped.
         hang: The error message for a node that did not become idle. It ends the sweep, because each hang takes seconds.
         state_checks: The checks of the nodes' reported state that examined anything.
@@ -136,7 +140,7 @@ class ProgramTotals(BaseTotals):
         dead_thread, checks: See `qualify_pass`.
         seeds_without_election: See `lacks_election` of `ProgramOutcome`.
         busy_node, reconnecting_node: As in `ProgramOutcome`.
-        wall_max_s: The sweep ends with the first seed that finishes after this time.
+        is_late: Whether the time for new seeds is over.
         activity, detail: What the sweep is doing, such as "shrinking seed 4", and how far that has come.
     """
 
@@ -153,6 +157,8 @@ class ProgramTotals(BaseTotals):
     known_counts: Counter[str] = msgspec.field(default_factory=Counter)
     known_warnings: list[str] = msgspec.field(default_factory=list)
     known_seeds: int = 0
+    rerun_budget: RerunBudget = msgspec.field(default_factory=RerunBudget)
+    presumed_failures: int = 0
     divergence: Divergence | None = None
     stopped_seeds: int = 0
     hang: str = ""
@@ -182,7 +188,7 @@ class ProgramTotals(BaseTotals):
     busy_node: NodeId = ""
     reconnecting_node: NodeId = ""
     next_seed: int = 0
-    wall_max_s: float = math.inf
+    is_late: bool = False
     activity: str = ""
     detail: str = ""
 
@@ -197,10 +203,6 @@ class ProgramTotals(BaseTotals):
     @property
     def is_mostly_vacuous(self) -> bool:
         return Verdict.VACUOUS in self.verdicts and 2 * self.verdicts[Verdict.VACUOUS].count >= self.seed_count
-
-    @property
-    def is_late(self) -> bool:
-        return self.wall_s >= self.wall_max_s
 
     def should_stop(self, stop_after: int) -> bool:
         if stop_after and self.seeds_without_election == self.seed_count >= _SEEDS_WITHOUT_ELECTION_MAX:
@@ -252,6 +254,7 @@ class ProgramTotals(BaseTotals):
         self.known_counts.update(set(known.values()))
         self.known_seeds += bool(known) and not findings
         self.seed_count += 1
+        self.rerun_budget.seed_cost += outcome.cost
         self.steps += outcome.turns
         self.messages += outcome.messages
         self.virtual_us += outcome.virtual_us
@@ -332,16 +335,24 @@ class ProgramTotals(BaseTotals):
             classified = classes.get(kind)
             run = classified.run if classified else outcome
             key = self._choose_key(classified) if classified else kind
+            is_untested = classified is not None and not classified.is_tested
+            self.presumed_failures += is_untested and key in self.groups
             if key not in self.groups:
                 if len(self.groups) >= _GROUPS_MAX:
                     continue
-                self.groups[key] = FailureGroup(kind, run, run, is_classified=bool(classified))
+                self.groups[key] = FailureGroup(
+                    kind, run, run, is_classified=bool(classified), has_untested_needs=is_untested
+                )
                 has_new_kind = True
             elif has_new_kind:  # keep the order of the findings, because an earlier one often causes the later ones
                 self.groups[key] = self.groups.pop(key)
             group = self.groups[key]
             group.count += 1
             group.seeds += [outcome.setup.seed] * (group.count <= FAILURES_MAX)
+            if group.has_untested_needs and classified and classified.is_tested:
+                group.first = group.smallest = run
+                group.diagnosis = None
+                group.has_untested_needs = False
             # The verdict quotes the first vacuous seed.
             if finding.code == VACUOUS or (classified and classified.signature != group.signature):
                 continue
@@ -353,9 +364,18 @@ class ProgramTotals(BaseTotals):
     def _choose_key(self, failure: Classified) -> tuple[str, ...]:
         signature = failure.signature
         others = {key: group for key, group in self.groups.items() if group.kind == signature.kind}
-        return _find_host(signature, others) or (
-            (*signature.kind, str(failure.run.setup.seed)) if others else signature.kind
-        )
+        if not others:
+            return signature.kind
+        tested = {key: group for key, group in others.items() if not group.has_untested_needs}
+        if host := _find_host(signature, tested, must_match=failure.is_tested and len(others) < _GROUPS_PER_KIND):
+            return host
+        for key, group in others.items():
+            if not group.has_untested_needs or group.signature.symptom != signature.symptom:
+                continue
+            # Two untested failures cannot be told apart. A tested one can stand for a run that has all of its needs.
+            if not failure.is_tested or signature.covers(group.signature):
+                return key
+        return (*signature.kind, str(failure.run.setup.seed))
 
     def merge_groups(self) -> list[FailureGroup]:
         """Remove and return the groups that later seeds or shrinking have made redundant. The first of a kind stays."""
@@ -363,18 +383,24 @@ class ProgramTotals(BaseTotals):
         later = [(key, group) for key, group in self.groups.items() if key != group.kind]
         for key, group in sorted(later, key=lambda item: (len(item[1].signature.needs), item[1].seeds), reverse=True):
             others = {name: each for name, each in self.groups.items() if each.kind == group.kind and name != key}
-            if host := self.groups.get(_find_host(group.signature, others)):
+            must_match = not group.has_untested_needs and len(others) < _GROUPS_PER_KIND
+            if host := self.groups.get(_find_host(group.signature, others, must_match=must_match)):
                 host.count += group.count
                 host.seeds = sorted(host.seeds + group.seeds)[:FAILURES_MAX]
                 removed.append(self.groups.pop(key))
         return removed
 
 
-def _find_host(signature: Signature, groups: Mapping[tuple[str, ...], FailureGroup]) -> tuple[str, ...]:
-    """Return the key of the group in which a failure belongs, among those of its kind, or () if it needs its own."""
+def _find_host(
+    signature: Signature, groups: Mapping[tuple[str, ...], FailureGroup], *, must_match: bool
+) -> tuple[str, ...]:
+    """Return the key of the group in which a failure belongs, among those of its kind, or () if it needs its own.
+
+    Unless `must_match`, a group with fewer needs will do.
+    """
     keys = [key for key, group in groups.items() if group.signature.covers(signature)]
     nearest = max(keys, key=lambda key: len(groups[key].signature.needs), default=())
-    is_host = nearest and (groups[nearest].signature == signature or len(groups) >= _GROUPS_PER_KIND)
+    is_host = nearest and (groups[nearest].signature == signature or not must_match)
     return nearest if is_host else ()
 
 

@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from cluster.external.sim.driver import run_program
+from cluster.external.sim.search.rerun_budget import RerunBudget
 from tests.programs import needs
 from tui.cli import run
 
@@ -27,6 +29,12 @@ action.compact = {{ effect = "maintain", command = ["sh", "-c", "kill -{{param.c
 """
 SEARCH = ("store.toml", "--explore", "1h", "--for", "4s", "--rate", "10", "--jobs", "1")
 SEEDS = ("--seeds", "0..5")
+BROKEN_AT_START = """
+workload = "none"
+server.store.command = ["sh", "-c", "sleep 0.3; echo fatal: broken >&2; exit 1"]
+server.store.ready.command = ["true"]
+server.store.action.a.command = ["true"]
+"""
 POWER = ["crash", "power"]
 
 
@@ -170,3 +178,49 @@ def test_a_scripted_action_stays_if_the_check_would_also_fail_without_it(sim):
     Path("script").write_text("at 1 action migrate store\nat 2 pause store for 100ms")
     [failure] = sim(*SEARCH[:3], "--script", "script", "--seeds", "0", "--no-shrink")["violations"]
     assert (failure["needs"], list_verbs(failure)) == (["action:migrate"], ["action"])
+
+
+def test_needs_are_tested_after_the_search_if_it_had_no_budget_for_reruns(sim, monkeypatch):
+    monkeypatch.setattr(RerunBudget, "allows_test", lambda *_, **__: False)
+    Path("store.toml").write_text(BROKEN_AT_START)
+    report = sim("store.toml", "--explore", "1h", "--for", "4s", "--seeds", "0..5", "--no-shrink", "--jobs", "1")
+    [failure] = report["violations"]
+    assert (failure["needs"], failure["seeds"]) == ([], list(range(6)))
+    assert any("counted 5 failures with an earlier one" in note for note in report["notes"])
+    assert sim("--repro", failure["repro"], "store.toml")["replay"]["same"]
+
+
+def test_a_probe_finds_the_second_bug_of_a_seed_that_repeats_the_first(sim, monkeypatch):
+    def allows_test(self, cost, *, is_repeat):
+        return not is_repeat
+
+    monkeypatch.setattr(RerunBudget, "allows_test", allows_test)
+    Path("script").write_text("at 1 action compact store\nat 2 every 1s for 1.5s power store for 200ms")
+    report = sim(*SEARCH, "--script", "script", "--seeds", "0..2", "--no-shrink")
+    assert sorted(each["needs"] for each in list_losses(report)) == [["action:compact"], POWER]
+
+
+def test_a_failure_that_had_no_time_is_not_called_shrunk(sim, monkeypatch, capsys):
+    monkeypatch.setattr("cluster.external.sim.search.sweep._OVERTIME_MIN_S", 0)
+    Path("store.toml").write_text(BROKEN_AT_START)
+    search = ("store.toml", "--explore", "1us", "--for", "4s", "--jobs", "1")
+    [failure] = sim(*search)["violations"]
+    assert (failure["minimized"], failure["shrink_budget_spent"]) == (False, True)
+    assert sim("--repro", failure["repro"], "store.toml")["replay"]["same"]
+    assert run(["sim", *search]) == 1
+    text = capsys.readouterr().out
+    assert "not shrunk: the time ran out" in text
+    assert "rerun with --seeds 0 --explore 1h" in text
+    [failure] = sim(*search, "--seeds", "0", "--explore", "1h")["violations"]
+    assert (failure["minimized"], failure["shrink_budget_spent"], failure["faults"]) == (True, False, [])
+
+
+def test_the_deadline_stops_a_run_and_keeps_the_saved_repro(sim, monkeypatch):
+    def expire(launcher, failing, *_):
+        run_program(launcher._replace(deadline_s=0), failing.setup)
+
+    monkeypatch.setattr("cluster.external.sim.search.sweep_repros.shrink", expire)
+    Path("store.toml").write_text(BROKEN_AT_START)
+    report = sim("store.toml", "--explore", "1h", "--for", "4s", "--seeds", "0")
+    [failure] = report["violations"]
+    assert (report["exit_code"], failure["minimized"], failure["repro_outdated"]) == (1, False, False)
