@@ -1,4 +1,4 @@
-"""The examples and API names in docs/tutorials/new-incident.md are real."""
+"""The examples and API names in docs/tutorials/new-incident.md and docs/reference/incident-kit.md are real."""
 
 from __future__ import annotations
 
@@ -19,7 +19,8 @@ from tests.architecture.test_guides import append_to_named_file
 from tests.scenarios.packs.samples import ROOT, faultline
 from tui.cli import run
 
-TUTORIAL, KIT = (ROOT / "docs/tutorials/new-incident.md").read_text(encoding="utf-8").split("\n## The kit\n")
+TUTORIAL = (ROOT / "docs/tutorials/new-incident.md").read_text(encoding="utf-8")
+KIT = (ROOT / "docs/reference/incident-kit.md").read_text(encoding="utf-8")
 
 
 def code_blocks(page: str, language: str) -> list[str]:
