@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import math
 import re
 import time
 from collections.abc import Callable, Sequence
@@ -119,6 +120,8 @@ class SweepRepros:
         self._merge_groups()
         # The runs that show a late violation usually have the earlier ones too, which are then nearly shrunk as well.
         waiting = sorted(totals.groups.values(), key=lambda group: -group.first.violated_us.get(group.kind[0], 0))
+        if math.isfinite(deadline_s):  # one expensive failure must not take the time in which several could be shrunk
+            waiting.sort(key=lambda group: group.smallest.cost)
         try:
             with CandidateRunner(launcher, self._jobs) as runner:
                 while waiting and not totals.interrupted and not totals.divergence:
