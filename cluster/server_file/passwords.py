@@ -67,7 +67,7 @@ _BARE_TOKEN = re.compile(
 _SQL_EXCERPT = re.compile(r"^(LINE \d+: \.\.\.).*")  # psql can start it in the middle of a password
 # A shell command up to a `; ` that certainly ends it. Any syntax that can nest or hide a quote prevents a match.
 _SIMPLE_COMMAND = re.compile(
-    r"""(?x) (?: [^;'"\\$`(){}\#<\n] | \\. | \$\w++(?!\$) | '[^']*' | " (?: [^"\\$`] | \\. | \$\w )*+ " )++ (?=;\s)"""
+    r"""(?x) (?> [^;'"\\$`(){}\#<\n] | \\. | \$\w++(?!\$) | '[^']*' | " (?> [^"\\$`] | \\. | \$\w )*+ " )++ (?=;\s)"""
 )
 _URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)[^\s/\"]+(?=@)")
 

@@ -61,6 +61,7 @@ ALLOWED = {
         'cluster/external/lab/exits.py: as root\\b|"root" execution',
         "cluster/text/stderr_errors.py",
         "cluster/text/dead_threads.py",
+        "cluster/telemetry/check_output.py",
         "cluster/external/servers/check_attempts.py: Traceback (most recent call last):",
         'cluster/external/servers/check_attempts.py: \\s+File ".+", line \\d+$',
         "cluster/external/servers/disks.py: no space left on device|ENOSPC",
