@@ -266,7 +266,7 @@ def _unfinished_rows(failure: FailureGroup) -> list[Row]:
     rerun = f"to shrink it further, rerun with --seeds {failure.smallest.setup.seed}"
     if failure.is_out_of_time:  # one seed ends the search early, and shrinking gets the rest of the hour
         return [("", f"{state}: the time ran out"), ("", f"{rerun} --explore 1h")]
-    return [("", f"{state}: the budget ran out"), ("", f"{rerun} and a higher --effort")]
+    return [("", f"{state}: the budget ran out"), ("", f"{rerun}, and raise --effort")]
 
 
 def _next_step_rows(report: ProgramReport, repro: str, argv: Sequence[str], log_dir: str | None) -> list[Row]:
