@@ -46,6 +46,14 @@ def test_ctrl_c_during_the_imports_prints_no_traceback(tmp_path: Path) -> None:
     assert (done.returncode, done.stderr) == (130, "")
 
 
+@pytest.mark.exhaustive
+def test_ctrl_c_during_the_exit_prints_no_traceback(tmp_path: Path) -> None:
+    hook = "import atexit, signal\natexit.register(signal.default_int_handler, signal.SIGINT, None)"
+    (tmp_path / "sitecustomize.py").write_text(hook)
+    done = start(tmp_path, CHECKOUT)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
 def test_faultline_pythonpath_adds_modules_but_shadows_none(tmp_path: Path) -> None:
     for name in (*PACKAGES, "click", "random"):
         write_package(tmp_path, name, "raise ValueError")

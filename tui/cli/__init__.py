@@ -242,6 +242,7 @@ def main() -> None:
     output = install_lossy_stdout(errors="faultline")
     atexit.register(HANDOVER.start_next)  # before the command registers its own cleanup, which then runs first
     code = run(sys.argv[1:])
+    _hide_interrupts_at_exit()
     try:
         sys.stdout.flush()
     except OSError as error:  # the reader closed the pipe; redirect so that the error is not repeated at exit
@@ -252,6 +253,17 @@ def main() -> None:
         code = print_error(f"standard output: {output.write_error}{otherwise}", ENVIRONMENT)
     HANDOVER.prepare(sys.argv[1:], code)
     sys.exit(code)
+
+
+def _hide_interrupts_at_exit() -> None:
+    """Python prints a traceback if Ctrl-C arrives while it waits for threads or runs exit hooks."""
+    previous_hook = sys.unraisablehook
+
+    def report(unraisable: sys.UnraisableHookArgs) -> None:
+        if unraisable.exc_type is not KeyboardInterrupt:
+            previous_hook(unraisable)
+
+    sys.unraisablehook = report
 
 
 def _reopen_closed_streams() -> None:
