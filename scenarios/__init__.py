@@ -1,7 +1,8 @@
 """Incidents: reproductions of well-known distributed systems failures, and the framework that runs and checks them.
 
 Terms:
-- *Incident*: a directory with a *spec* (`incident.toml`), a workload module (`play.py`) and an oracle.
+- *Incident*: a directory with a *spec* (`incident.toml`), a workload module (`workload.py`, or `play.py` in a built-in
+  incident) and an oracle.
 - *Slug*: an incident's unique name, such as `stale-lock-holder`.
 - *Variant*: a preset of the incident's settings, either *broken* or *fixed*.
 - *Runner*: the process that runs an incident as real processes, and injects its faults.

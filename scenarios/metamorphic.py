@@ -13,7 +13,7 @@ from scenarios.spec.parts import SpecTable
 
 
 class MetamorphicCase(SpecTable, frozen=True, kw_only=True):
-    """One test case. An incident lists its cases as `METAMORPHIC` in its `play.py` module.
+    """One test case. An incident lists its cases as `METAMORPHIC` in its `workload.py` or `play.py`.
 
     Attributes:
         overrides: The settings to change, relative to `base`.
