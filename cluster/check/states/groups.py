@@ -145,6 +145,9 @@ class Tally:
     gaps: dict[str, str] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
 
+    def copy(self) -> Tally:
+        return Tally(self.counts.copy(), self.gaps.copy(), self.notes.copy())
+
     def add(self, group: Group) -> None:
         tracker = group.tracker
         flaws = dict.fromkeys(tracker.invalid, "a report was invalid")

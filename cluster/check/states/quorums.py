@@ -1,7 +1,8 @@
 """Raft's rules for votes and commits, checked against all nodes at the step in which one node applies them.
 
 These monitors find a bug long before a safety property fails. They need every node's state at the same instant, so
-they run only in a simulation. A node whose state is unknown gets the benefit of the doubt.
+they run only in a simulation, or on the log of a whole cluster. A node whose state is unknown gets the benefit of the
+doubt.
 """
 
 from __future__ import annotations

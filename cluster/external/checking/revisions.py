@@ -110,7 +110,9 @@ class RevisionCheck:
         self._has_varied |= self._first_revisions.setdefault(cluster, current) != current
         if modified:
             for earlier in reversed(self._recent):
-                if earlier.revisions.cluster == cluster:
+                # Only responses that share a key or a revision can contradict each other.
+                is_related = earlier.line.key == response.line.key or earlier.revisions.modified == modified
+                if is_related and earlier.revisions.cluster == cluster:
                     self._compare(earlier, response)
             self._recent.append(response)
             if cluster not in self._newest or modified > self._newest[cluster].revisions.modified:

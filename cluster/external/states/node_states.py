@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from copy import deepcopy
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Final
@@ -108,7 +107,7 @@ class NodeStates:
         return counts, gaps
 
     def _count_hosted_checks(self) -> Tally:
-        tally = deepcopy(self._hosted_checks)
+        tally = self._hosted_checks.copy()
         for guests in filter(None, (process.guests for process in self._processes.values())):
             guests.add_current_test(tally)
         return tally

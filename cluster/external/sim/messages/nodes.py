@@ -88,12 +88,15 @@ class SimulatedNodes:
 
     @property
     def next_due_us(self) -> Micros | None:
-        due = (
-            self._clock.lab_us if self._inboxes[node].buffer else wake_us
-            for node, wake_us in self._wake_us.items()
-            if node not in self._engine.paused
-        )
-        return min((each for each in due if each is not None), default=None)
+        earliest_us = None
+        paused = self._engine.paused
+        for node, wake_us in self._wake_us.items():
+            if node in paused:
+                continue
+            due_us = self._clock.lab_us if self._inboxes[node].buffer else wake_us
+            if due_us is not None and (earliest_us is None or due_us < earliest_us):
+                earliest_us = due_us
+        return earliest_us
 
     def start(self, nodes: Iterable[NodeId]) -> None:
         """Start those of `nodes` that are not running."""

@@ -128,11 +128,12 @@ class ProgressWatch:
         cut = {(link.source, link.target) for link in view.plan.links if link.cut}
         sides = ([other for other in running if (node, other) not in cut] for node in running)
         side = next(filter(self._is_quorum, sides), [])
-        faulty = {frozenset(map(without_port, (link.source, link.target))) for link in view.plan.links}
-        if self._may_need_operator or any(view.nodes[node].process != "up" for node in side):
+        if not side or self._may_need_operator or any(view.nodes[node].process != "up" for node in side):
             return []
-        if any(ends <= {*side, CLIENT} for ends in faulty):
-            return []
+        members = {*side, CLIENT}
+        for link in view.plan.links:
+            if without_port(link.source) in members and without_port(link.target) in members:
+                return []
         outsiders = set(running).difference(side)
         return side if all({(node, other), (other, node)} <= cut for node in side for other in outsiders) else []
 
