@@ -173,3 +173,11 @@ def test_recorded_groups_exist():
 def test_every_incident_is_in_exactly_one_third():
     selected = [slug for third in "012" for slug, is_selected in select_incidents(third).items() if is_selected]
     assert sorted(selected) == sorted(spec.slug for spec in load_specs())
+
+
+@pytest.mark.parametrize("total", [1, 3, 4, 12])
+def test_workers_import_each_file_once_between_them(total):
+    files = [f"test_{number}.py" for number in range(10)]
+    shares = [workers.select_share(files, number, total) for number in range(total)]
+    assert [file for share in shares for file in share] == files
+    assert max(map(len, shares)) - min(map(len, shares)) <= 1

@@ -42,6 +42,14 @@ def is_default_run(config: pytest.Config) -> bool:
     return not paths_given and not any(map(config.getoption, ["--exhaustive", "--third", "--shard", "--all", "-m"]))
 
 
+def list_test_files(config: pytest.Config) -> list[str]:
+    """Return the files that a run without paths imports, relative to the checkout."""
+    paths = set((ROOT / "tests").rglob("test_*.py"))
+    if is_default_run(config):
+        paths -= UNCOLLECTED_PATHS
+    return sorted(path.relative_to(ROOT).as_posix() for path in paths)
+
+
 class Selection(NamedTuple):
     """The tiers that the command line asks for.
 

@@ -13,6 +13,7 @@ Invariants:
 from __future__ import annotations
 
 import fcntl
+import importlib
 import json
 import os
 import zlib
@@ -29,7 +30,7 @@ from xdist.workermanage import WorkerController
 
 from tests.costs import Cost
 from tests.groups import Group, Stage, classify
-from tests.tiers import is_default_run
+from tests.tiers import is_default_run, list_test_files
 
 _HOST_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 # Each worker spends several seconds on collection, so using more cores gains nothing.
@@ -57,14 +58,30 @@ def prepare(session: pytest.Session, plan_path: Path) -> None:
         session.config.pluginmanager.register(BackgroundPriority())
 
 
+def select_share(files: list[str], number: int, total: int) -> list[str]:
+    """Return one of `total` parts, counted from 0. Neighboring files stay together, because they share their imports."""
+    return files[len(files) * number // total : len(files) * (number + 1) // total]
+
+
 class CollectionTurns:
     """A plugin that lets one worker at a time do each step of the collection.
 
-    In a new checkout, the first worker fills the caches for the others. Otherwise all would compile every module.
+    In a new checkout, the first worker to reach a file compiles it for the others. Otherwise all would compile every
+    module. So that they do not just wait for one another, each worker first imports its own share of the files.
     """
 
     def __init__(self, lock_path: Path) -> None:
         self._lock_path = lock_path
+
+    def pytest_collection(self, session: pytest.Session) -> None:
+        config = session.config
+        if config.args_source is not pytest.Config.ArgsSource.TESTPATHS:
+            return
+        number = int(config.workerinput["workerid"].removeprefix("gw"))
+        for file in select_share(list_test_files(config), number, config.workerinput["workercount"]):
+            # The collection imports the file again if this fails, and then reports the error.
+            with self._locked(file), suppress(Exception, pytest.skip.Exception):
+                importlib.import_module(file.removesuffix(".py").replace("/", "."))
 
     @pytest.hookimpl(wrapper=True)
     def pytest_make_collect_report(self, collector: pytest.Collector) -> Generator[None, object, object]:

@@ -199,7 +199,6 @@ def test_patroni_behaves_the_same_for_an_ordinary_user():
             "env": {
                 "PATH": os.environ["PATH"],
                 "HOME": home,
-                "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
             },
             "capture_output": True,
             "text": True,
@@ -207,9 +206,7 @@ def test_patroni_behaves_the_same_for_an_ordinary_user():
         if subprocess.run([python, "-c", "import cluster, psycopg"], check=False, **options).returncode:
             pytest.skip("the user nobody cannot read this checkout")
         test = f"{__file__}::test_patroni_loses_writes_only_with_asynchronous_replication"
-        # Other installed plugins may need packages that only an older patch release of Python requires.
-        plugins = ("no:cacheprovider", "pytest_asyncio.plugin", "pytest_timeout", "xdist.plugin")
-        command = [python, "-m", "pytest", "-q", "-n0", "--all", *(f"-p{name}" for name in plugins), test]
+        command = [python, "-m", "pytest", "-q", "-n0", "--all", "-pno:cacheprovider", test]
         result = subprocess.run(command, cwd=cli_process.ROOT, check=False, **options)
     assert "2 passed" in result.stdout, result.stdout + result.stderr
 
