@@ -59,7 +59,7 @@ def prepare(session: pytest.Session, plan_path: Path) -> None:
 
 
 def select_share(files: list[str], number: int, total: int) -> list[str]:
-    """Return one of `total` parts, counted from 0. Neighboring files stay together, because they share their imports."""
+    """Return one of `total` parts, counted from 0. Neighbors stay together, because they share their imports."""
     return files[len(files) * number // total : len(files) * (number + 1) // total]
 
 
