@@ -383,7 +383,7 @@ async def test_previous_excerpt_is_not_shown_while_the_timeline_loads(monkeypatc
         await lab.pilot.press("4")
         await until(lab.pilot, lambda: not lab.debug_view.branch.rows)
         await painted(lab.pilot)
-        for bar in ("title", "pulse", "narrator"):
-            assert "loading" in text_of(lab.app, bar)
+        for part in ("title", "pulse", "narrator", "debugger_why"):
+            assert "loading" in text_of(lab.app, part)
         may_read.set()
         await until(lab.pilot, lambda: "became leader" in lab.notice)

@@ -53,6 +53,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def explain_missing_causes(view: DebugView, ui: UiState) -> str:
     """Explain why the selected diagram row has no causes, and what to press next."""
+    if not selection.visible_rows(view, ui):
+        return "loading …"
     row = selection.selected_row(view, ui)
     if row is not None and row.kind == FOLD:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
