@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -92,6 +93,14 @@ def test_shop_charges_twice_only_if_a_response_is_lost(app, runtime, way):
         replay = json.loads(faultline(runtime, "sim", "--json", "--repro", failure["repro"], str(SHOP)).stdout)
         assert replay["trace_hash"] == json.loads(Path(failure["repro"]).read_text())["trace_hash"]
         assert replay["exit_code"] == 1
+
+
+@needs("native")
+@pytest.mark.parametrize("page", ["README.md", "docs/tutorials/application.md"])
+def test_manual_shows_the_real_table_of_the_shop(runtime, tmp_path, monkeypatch, page):
+    monkeypatch.chdir(tmp_path)
+    shown = re.search(r"^VIOLATION .*?(?=```)", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)[0]
+    assert faultline(runtime, "app", str(SHOP)).stdout.startswith(shown)
 
 
 @pytest.mark.processes

@@ -130,8 +130,29 @@ _HAS_LEADER = r"(?s)★ LEADER.*q Quit"
 _DEMO_STOPS = ("the broken run", "fixes · this run has finished", "the fixed run", "lesson · this run has finished")
 # The texts at which the speaker presses `n`, up to the step in which n5 is rejected.
 _FIGURE_8_STOPS = ("‖ end", "find out", r"\(b\) ", "n1 leads term 4", "#2(.*x=2){3}", "find out", r"\(c\) ")
+# The README's steps: pause the leader, and ask why it was suspected.
+_ASK_WHY = (
+    Cue(r"(?s)5 of 5.*Healthy.*q Quit", 2, ":pause leader 2s\r"),
+    Cue(r"φ n\d suspected"),
+    Cue("no suspects", 1, "W"),
+    Cue(r"suspected n\d because", 0.5),
+)
+_DOWN = "\x1b[B"
 
 TERMINAL_SHOTS = (
+    TerminalShot("why", "live", _ASK_WHY, size=(100, 30)),
+    TerminalShot(
+        "what-if",
+        "live",
+        (
+            *_ASK_WHY,
+            Cue(keys="I"),
+            Cue("Press I to ask", 0.5, "I"),
+            Cue("with a pause of 100 ms", 0.5, _DOWN + "\r"),
+            Cue("RERUNS EACH", 0.5),
+        ),
+        size=(100, 22),
+    ),
     TerminalShot("menu", "menu", (Cue(r"1 of \d+", 3),)),
     TerminalShot("drill", "drill stale-lock-holder --seed 7", (Cue("PAGE", 1),)),
     TerminalShot("server-drill", "drill postgres --cause bad_release --seed 1", (Cue("PAGE", 3),)),
