@@ -175,7 +175,7 @@ def _describe_random_kinds(lab: LabKind, accepts: str, omitted: str = "") -> str
     "and power (a crash that loses unsynced data; not part of all). "
     f"Servers get {_describe_random_kinds(LabKind.SERVERS, 'accept')} "
     "(each part of all) and the names of their actions.  "
-    "[default: all; with --script, none]",
+    "[default: all for the built-in cluster; with --script, none]",
 )
 @click.option(
     "--script",

@@ -120,7 +120,7 @@ ACTIONS: tuple[Action, ...] = (
         group="break",
         label="Disk",
         role="operator",
-        description="Slow down, hang or fail the target's disk. Pressing k again closes the menu and moves up one row.",
+        description="Slow down, hang or fail the target's disk.",
         keywords="inject a disk fault",
         danger_override="reversible",
     ),
