@@ -146,7 +146,8 @@ def create_session(
             pace=pace,
         )
     else:
-        pace = Pace(journal, is_responsive=is_responsive)
+        _, fixed_s = spec.scenario.typical_durations_s
+        pace = Pace(journal, is_responsive=is_responsive, typical_workload_s=fixed_s)
         monitor = AlertMonitor(spec, scale, journal.page)
         driver = IncidentDriver(spec, plan, runs, scale, backends, journal, monitor, blind=blind)
         rubric = build_rubric(spec, plan.level, measured)

@@ -36,6 +36,7 @@ class Pace:
         short_baseline_batch_s: The length of a baseline batch if the baseline is shortened, and otherwise 0.
         quiet_s: With steady traffic, the failures have stopped after this long without one. 0 in an incident drill.
         needs_full_batches: Whether the cause can stay hidden for longer than two short batches.
+        typical_workload_s: How long the workload of an incident's healthy batch usually takes; 0 if that is not known.
     """
 
     def __init__(
@@ -46,12 +47,14 @@ class Pace:
         short_baseline_batch_s: float = 0.0,
         quiet_s: float = 0.0,
         needs_full_batches: bool = False,
+        typical_workload_s: float = 0.0,
     ) -> None:
         self._journal = journal
         self.is_responsive = is_responsive
         self.short_baseline_batch_s = short_baseline_batch_s
         self.quiet_s = quiet_s
         self.needs_full_batches = needs_full_batches
+        self.typical_workload_s = typical_workload_s
 
     @property
     def has_steady_traffic(self) -> bool:

@@ -52,6 +52,7 @@ from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.records.outcome import AlertFired
 
+_BATCH_STARTUP_S = 2.0  # each batch of an incident starts its processes anew
 ALERT_DELAY_S = 8.0  # most alerts fire within this time after the incident begins
 # The usual times until the first batch, on an idle host.
 LAB_STARTUP_S = 4.0
@@ -510,8 +511,8 @@ class DrillSession:
         is_length_known = self.pace.short_baseline_batch_s or self.servers is not None
         baseline_batches = self._plan.baseline_batches if is_length_known else BASELINE_BATCHES_MAX
         interval_s = self.pace.short_baseline_batch_s or self.batch_interval_s
-        if self.pace.is_responsive and not self.pace.has_steady_traffic and self.batches:
-            interval_s = self.batches[0].ended_s - self.batches[0].began_s
+        if self.pace.is_responsive and not self.pace.has_steady_traffic:
+            interval_s = self._estimate_baseline_batch_s()
         wait_s = baseline_batches * interval_s + ALERT_DELAY_S * self.scale
         if self.current_batch is not None and self.batch_began_monotonic_s:
             wait_s -= (self.current_batch.number - 1) * interval_s + self.now_s - journal.batch_offset_s
@@ -519,6 +520,14 @@ class DrillSession:
             startup_s = LAB_STARTUP_S if self.servers is None else SERVERS_STARTUP_S
             wait_s += max(0.0, startup_s - self.now_s)
         return max(0.0, wait_s)
+
+    def _estimate_baseline_batch_s(self) -> float:
+        """Return the time that a healthy batch of an incident takes, without the gap after it."""
+        if self.batches:
+            return self.batches[0].ended_s - self.batches[0].began_s
+        if not self.pace.typical_workload_s:
+            return self.batch_interval_s
+        return (self.pace.typical_workload_s + _BATCH_STARTUP_S) * self.scale
 
     @property
     def wait(self) -> Wait | None:

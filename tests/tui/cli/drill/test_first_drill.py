@@ -77,3 +77,10 @@ def test_first_drill_pages_about_the_cluster(monkeypatch, capsys):
     log = json.loads(capsys.readouterr().out)["log"]
     assert log["plan"]["slug"] == "lab"
     assert "MemberSuspected" in [alert["name"] for alert in log["alerts"]]
+
+
+@pytest.mark.parametrize(("is_responsive", "wait_s"), [(True, 27.6), (False, 88)])
+def test_first_announced_wait_of_an_incident_follows_the_pace(is_responsive, wait_s, tmp_path):
+    spec = load_drill_spec("stale-lock-holder", 7)
+    session = create_session(spec, plan_drill(spec, 7, 2), (), tmp_path, 1, {}, print, is_responsive=is_responsive)
+    assert session.page_wait_s == pytest.approx(wait_s)
