@@ -295,6 +295,18 @@ def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int
     assert any("▸" in row for row in right)
 
 
+def test_paused_leader_is_named_until_a_later_term_begins() -> None:
+    view = finished_debug_run(replace(PARTITIONED, schedule=("at 1 pause leader 2s",), steps=1_500)).view
+    summaries = []
+    for step in range(700, 1_200, 2):
+        ui = ui_state(selection.select_step(view.branch, DebuggerState(), step), screen="timeline")
+        (line,) = lines(MODES.load_renderer("debugger_summary")(view, ui, 80, 1))
+        summaries.append(line.partition(" · ")[0].strip())
+    before, paused, election, after = dict.fromkeys(summaries)
+    assert (before, paused, election) == ("n1 leads term 1", "the leader n1 is paused", "no leader")
+    assert after.endswith("leads term 2")
+
+
 def test_status_row_claims_nothing_before_tracing_began() -> None:
     run = Debugger(PARTITIONED, lambda name, data: None).run
     run.finish()

@@ -37,9 +37,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             (f"{node} {(stale_text if is_stale else 'leads term {}').format(term)}", "stale" if is_stale else "leader")
             for term, node, is_stale in leaders
         ]
-        parts = parts or [
-            ("no leader" if len(traced) == len(states) else "leader unknown: the trace has a gap here", "warn")
-        ]
+        parts = parts or [(_describe_missing_leader(branch, step, states), "warn")]
         parts += render_violation(branch, step)
         if traced:
             parts.append((committed, "text"))
@@ -64,6 +62,16 @@ def render_violation(branch: Branch, step: int) -> list[Span]:
         text = format_violation(so_far[-1].check_name, so_far[-1].evidence)
         return [(f"✖ {branch.trace.protocols.name_servers(text)}", "bad")]
     return [(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
+
+
+def _describe_missing_leader(branch: Branch, step: int, states: Mapping[NodeId, lifelines.NodeAtStep]) -> str:
+    if any(branch.trace.gap_at(node, step) is not None for node in states):
+        return "leader unknown: the trace has a gap here"
+    for node, state in states.items():
+        is_paused_leader = state.state == "paused" and branch.trace.value(node, "role", step) == "leader"
+        if is_paused_leader and all(other.term <= state.term for other in states.values()):
+            return f"the leader {node} is paused"
+    return "no leader"
 
 
 def _is_stale_leader(leader: lifelines.NodeAtStep, states: Mapping[NodeId, lifelines.NodeAtStep]) -> bool:
