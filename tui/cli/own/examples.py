@@ -32,13 +32,13 @@ EXAMPLES_DIR = Path(cluster.__file__).parent / "examples"
 class Example(NamedTuple):
     """An example file.
 
-    `options` holds the options with which `faultline own` runs the file. It is None for a library or a drill's
-    file.
+    `options` holds the options with which `command` runs the file. It is None for a library or a drill's file.
     """
 
     name: str
     description: str
     options: str | None = None
+    command: str = "own"
 
 
 # For each server file: its name, what it runs, and what must be installed.
@@ -66,7 +66,7 @@ EXAMPLES = (
     Example("broadcast.mjs", "Batched broadcast in JavaScript (needs Node.js)", "-w broadcast --nemesis partition"),
     Example("node.mjs", "Library for the JavaScript nodes"),
     *(Example(f"{name}.toml", f"Server file for {servers} (needs {needs})", "") for name, servers, needs in SERVERS),
-    Example("shop.toml", "Server file for shop.py, with a driver and a check", ""),
+    Example("shop.toml", "Server file for shop.py, with a driver and a check", "", command="app"),
     Example("shop.py", "An application with the application tutorial's double charge"),
     Example("faultline_state.go", "Function that reports a Raft server's state, in Go"),
     Example("faultline_state.rs", "The same in Rust"),
@@ -187,7 +187,7 @@ def _format_command(example: Example, directory: Path) -> str | None:
         return None
     # The prefix keeps a name that starts with a dash from being parsed as an option.
     program = os.path.join(".", directory / example.name)
-    return f"faultline own {shlex.quote(program)} {example.options}".rstrip()
+    return f"faultline {example.command} {shlex.quote(program)} {example.options}".rstrip()
 
 
 def copy_examples(directory: Path) -> list[str]:

@@ -201,9 +201,10 @@ class DemoController(Controller):
         """Start the incident `offset` positions from the current one. 0 restarts the current incident."""
         demo = self._state
         if not 0 <= demo.agenda_index + offset < len(demo.slugs):
-            self._dashboard.show_toast(
-                "this is the last incident: press q to quit" if offset > 0 else "this is the first incident"
-            )
+            if offset < 0:
+                self._dashboard.show_toast("this is the first incident")
+            elif demo.step != DemoState.STEPS[-1]:  # at the last step, the status row already says so
+                self._dashboard.show_toast("this is the last incident: press q to quit")
             return
         self._trials.stop()
         self._set_state(

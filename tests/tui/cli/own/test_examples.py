@@ -32,6 +32,11 @@ def test_list_has_every_shipped_file_and_writes_nothing(capsys):
     assert os.listdir() == []
 
 
+def test_shop_is_run_with_the_command_of_its_tutorial(capsys):
+    commands = {entry["name"]: entry["command"] for entry in run_examples(capsys, "app")}
+    assert commands["shop.toml"] == "faultline app ./app/shop.toml"
+
+
 @pytest.mark.parametrize("directory", [".", "a/b", "my nodes", "-x"])
 def test_printed_commands_name_executable_copies(directory, capsys):
     for entry in run_examples(capsys, "--", directory):

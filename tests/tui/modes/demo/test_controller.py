@@ -329,6 +329,13 @@ async def test_quit_needs_confirmation() -> None:
     stage.close()
 
 
+async def test_last_step_does_not_repeat_its_status_in_a_toast() -> None:
+    stage = await entered()
+    await stage.press("N", *"n" * 10)
+    assert stage.said == []
+    stage.close()
+
+
 async def test_first_and_last_incident_are_reported() -> None:
     stage = await entered()
     await stage.press("P", "N", "N")
