@@ -58,7 +58,7 @@ from cluster.telemetry.script.results import LineResult
 _NO_STATE_OPTIONS = StateOptions()
 _SURGE_MESSAGES_PER_NODE_S = 500
 _OVERTIME_SHARE = 0.5  # of the time for the search, which thus stays the larger part
-_OVERTIME_MIN_S = 60  # twice the median time to shrink and explain a seed in `faultline bench shrink`
+_OVERTIME_MIN_S = 60  # about twice the median time to shrink and explain a seed in `faultline bench shrink`
 
 
 class _SeedResult(NamedTuple):

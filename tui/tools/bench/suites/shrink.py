@@ -1,7 +1,7 @@
 """CPU time until `faultline sim` has shrunk and explained a failing seed, and the size of its repros.
 
 Each seed is one `faultline sim` command, whose time includes its start, its nodes and its pages. The programs are Redis
-Sentinel, the tutorial's Raft, and the planted bugs of `bench search`. A full run takes about 10 CPU minutes.
+Sentinel, the tutorial's Raft, and the planted bugs of `bench search`. A full run takes about 15 CPU minutes.
 """
 
 from __future__ import annotations
