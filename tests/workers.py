@@ -68,6 +68,7 @@ class CollectionTurns:
 
     In a new checkout, the first worker to reach a file compiles it for the others. Otherwise all would compile every
     module. So that they do not just wait for one another, each worker first imports its own share of the files.
+    The order of a test's parameters must therefore not depend on the order of imports.
     """
 
     def __init__(self, lock_path: Path) -> None:

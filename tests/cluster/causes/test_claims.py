@@ -37,7 +37,8 @@ OWN_CLAIM_TYPES = (
     claims.ChainCutOff,
     *(kind for kind in claim_types(claims.Claim) if kind.__module__ == own_claims.__name__),
 )
-CLAIM_TYPES = tuple(kind for kind in claim_types(claims.Claim) if kind not in OWN_CLAIM_TYPES)
+# Subclasses are listed in import order, which differs between the workers.
+CLAIM_TYPES = sorted(set(claim_types(claims.Claim)) - set(OWN_CLAIM_TYPES), key=lambda kind: kind.__name__)
 WITH_BUGS = (
     Setup(seed=3, steps=3_000, fault_kinds=("crash", "cut"), injected_bugs=("credit_acks_to_wrong_follower",)),
     Setup(
