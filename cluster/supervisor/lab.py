@@ -41,7 +41,7 @@ from cluster.telemetry.roster import current_members, find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.supervisor_events import STARTED_BY_RESET
 
-_FIRST_ELECTION_TIMEOUT_S = 10  # many election timeouts in every profile
+_FIRST_ELECTION_TIMEOUT_S = 10  # the first election starts at once, so this is time for a busy machine to start nodes
 
 
 class Lab:

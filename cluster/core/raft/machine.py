@@ -138,8 +138,7 @@ class Raft:
             if state.restarted:
                 state.leader_contact_us = now
             elif state.policy.first_election_us:
-                state.election_timeout_us = state.policy.first_election_us
-                state.election_due_us = now + state.election_timeout_us
+                _start_first_election_timer(state, now)
         if type(input) is Received:  # the most frequent input
             # Accept messages from any sender: a node may hear from a leader or candidate before it has the
             # configuration that lists it (thesis §4.1). Quorums count only configured voters.
@@ -318,13 +317,22 @@ def _on_transfer(state: RaftState, input: TransferLeadership, now: Micros) -> No
         advance_transfer(state)
 
 
+def _start_first_election_timer(state: RaftState, now: Micros) -> None:
+    state.election_timeout_us = state.policy.first_election_us
+    state.election_due_us = now + state.election_timeout_us
+
+
 def _on_pause(state: RaftState, input: ProcessResumed, now: Micros) -> None:
     """Restart the timers after this process was paused, because the pause is no evidence that peers have failed.
 
     A leader must confirm its leadership with a new heartbeat before it serves reads. On a follower, the period during
     which it rejects candidates (the leader lease) is not extended.
     """
-    state.reset_election_timer(now)
+    if state.term == 0 and state.election_timeout_us == state.policy.first_election_us:
+        # On a busy machine, a node can stall while it starts. A full timeout would delay the lab's first leader.
+        _start_first_election_timer(state, now)
+    else:
+        state.reset_election_timer(now)
     if state.role is Role.LEADER:
         for progress in state.progress.values():
             progress.acked_us = now

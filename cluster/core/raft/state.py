@@ -140,7 +140,7 @@ class RaftState:
 
         # Follower and candidate state.
         self.election_due_us: Micros | None = None  # None until the first step supplies the time
-        self.election_timeout_us: Micros = 0  # as sampled for the running timer; only reported
+        self.election_timeout_us: Micros = 0  # as sampled for the running timer
         # The time of the last message from a leader of any term. The node rejects other candidates for the minimum
         # election timeout after it. A restarted node assumes that it heard from a leader just before it started.
         self.leader_contact_us: Micros | None = None

@@ -23,6 +23,7 @@ from cluster.core.raft.messages import (
 from cluster.core.raft.ready import (
     Persist,
     Persisted,
+    ProcessResumed,
     Propose,
     RaftInput,
     ReadIndex,
@@ -74,6 +75,17 @@ def test_short_first_election_timeout_applies_only_in_term_zero() -> None:
         due.append(machine.deadline())
     assert due[0] == 50 * MS
     assert 150 * MS <= due[1] < 300 * MS
+
+
+def test_pause_before_the_first_election_keeps_the_short_timeout() -> None:
+    machine = raft(RaftPolicy(first_election_us=50 * MS))
+    step(machine, Tick())
+    step(machine, ProcessResumed(1000 * MS), 1000 * MS)
+    assert machine.deadline() == 1050 * MS
+
+    step(machine, Tick(), 1050 * MS)  # a pre-vote, which nobody answers
+    step(machine, ProcessResumed(1000 * MS), 2050 * MS)
+    assert 2200 * MS <= machine.deadline() < 2350 * MS
 
 
 def test_votes_from_non_members_and_self_are_not_counted() -> None:
