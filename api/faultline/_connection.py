@@ -186,12 +186,16 @@ class Connection:
             self._process.kill()  # its children exit with it
 
     async def close_async(self) -> None:
-        """Close the connection. If the wait is cancelled, block until the engine has exited."""
+        """Do the same as `close` without blocking. If the wait is cancelled, block until the engine has exited."""
+        killer = threading.Timer(_EXIT_TIMEOUT_S, self._process.kill)  # a thread works under asyncio and Trio alike
+        killer.start()
         try:
             self._write("")
             await wait_for(self.exited)
         finally:
+            killer.cancel()
             self.close()
+            killer.join()
 
 
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()

@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 import json
 import signal
+import textwrap
 
 import psutil
 import pytest
 
 import faultline
+from faultline import _connection
 from tests.api.projects import CHECKOUT, EXAMPLES, assert_nothing_left, find_process, processes_of, wait_for_exit
+from tests.cluster.external.proxy.network import until
 
 pytestmark = pytest.mark.processes
 
@@ -76,6 +79,80 @@ async def test_killed_process_ends_every_wait(runtime, argument):
         assert [type(error) for error in await waits] == [faultline.LabStopped] * 3
         with pytest.raises(faultline.LabStopped):
             await lab.finish()
+    assert_nothing_left(runtime)
+
+
+def prepare_engine(monkeypatch, code):
+    """Let each new engine run `code` before it serves."""
+    script = _connection._ENGINE_SCRIPT.removesuffix("main()\n")
+    monkeypatch.setattr(_connection, "_ENGINE_SCRIPT", f"{script}{textwrap.dedent(code)}\nmain()")
+
+
+# The state after a signal that arrives just before `epoll_wait`: Python has noted it, but the main thread sleeps.
+SIGNAL_WITHOUT_WAKING = """
+    import _thread, signal, time
+
+    def note_signal(thread, number):
+        while sys._current_frames()[thread].f_code.co_name != "select":
+            time.sleep(0.001)
+        _thread.interrupt_main(number)
+
+    signal.pthread_kill = note_signal
+"""
+
+
+@pytest.mark.exhaustive
+async def test_engine_exits_if_its_interrupt_does_not_wake_it(runtime, monkeypatch):
+    prepare_engine(monkeypatch, SIGNAL_WITHOUT_WAKING)
+    async with faultline.Lab(nodes=1) as lab:
+        await lab.finish()
+    assert lab._engine.exited.result() == "it was stopped"
+    assert_nothing_left(runtime)
+
+
+SIMULATION_IN_FINALIZER = """
+    import os, time
+    from faultline._engine import simulation
+
+    def work():
+        while True:
+            time.sleep(0.01)
+
+    class Task:
+        def __del__(self):
+            open(os.environ["STARTED"], "w").close()
+            work()
+
+    def simulate():
+        Task()
+        work()
+
+    simulation.simulate = simulate
+"""
+
+
+@pytest.mark.exhaustive
+async def test_engine_exits_if_its_interrupt_arrives_in_a_finalizer(monkeypatch, tmp_path, capfd):
+    prepare_engine(monkeypatch, SIMULATION_IN_FINALIZER)
+    monkeypatch.setenv("STARTED", str(tmp_path / "started"))
+    engine = _connection.take_engine()
+    try:
+        engine.call(type(None), "simulate")
+        await until((tmp_path / "started").exists)
+    finally:
+        await engine.close_async()
+    assert engine.exited.result() == "it was stopped"
+    assert capfd.readouterr().err == ""
+
+
+@pytest.mark.exhaustive
+async def test_leaving_the_block_kills_an_engine_that_hangs(runtime, monkeypatch):
+    monkeypatch.setattr(_connection, "_EXIT_TIMEOUT_S", 0.1)
+    async with faultline.Lab(nodes=1) as lab:
+        processes = processes_of(runtime)
+        find_process(runtime, str(CHECKOUT / "api")).suspend()
+    assert lab._engine.exited.result() == "faultline's engine process was killed by signal 9"
+    assert wait_for_exit(processes) == []
     assert_nothing_left(runtime)
 
 

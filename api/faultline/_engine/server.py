@@ -29,6 +29,7 @@ import msgspec
 
 from cluster.core import errors
 from cluster.processes import prestart
+from cluster.runtime.interrupts import resend_discarded_interrupts
 from cluster.text.escaping import escape_controls
 from faultline import _errors
 from faultline._verdicts import BaseReport
@@ -60,6 +61,8 @@ class _Channel:
             while (line := self._input.readline()).endswith(b"}\n"):
                 self.requests.put(json.loads(line))
         signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
+        # A signal that arrives just before the main thread blocks is handled only when something else wakes it.
+        self.requests.put(None)
 
     def send(self, message: Mapping[str, object]) -> None:
         line = json.dumps(msgspec.to_builtins(message, enc_hook=os.fspath))
@@ -148,7 +151,8 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.default_int_handler)  # the user's process may ignore it
     signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
     channel = _Channel()
-    with suppress(KeyboardInterrupt):
+    with suppress(KeyboardInterrupt), resend_discarded_interrupts():
         threading.Thread(target=channel.read_requests, daemon=True).start()
         _serve(channel)
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # a resent interrupt may come after the work has ended
     channel.close()

@@ -7,11 +7,11 @@ import signal
 import sys
 import threading
 import time
-import warnings
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 from cluster.runtime import native
+from cluster.runtime.interrupts import resend_discarded_interrupts
 from cluster.runtime.standard_streams import TerminalText
 from cluster.sweep.totals import BaseTotals
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
@@ -21,7 +21,6 @@ _LOG_INTERVAL_S = 10.0
 _TERMINAL_INTERVAL_S = 0.2
 _QUIET_INTERVAL_S = 60.0  # in a log, more frequent lines would bury the story of a failure
 _REPEATED_SIGNAL_S = 1.0
-_RESEND_DELAY_S = 0.1  # long enough for the main thread to leave the finalizer
 # Suggest `faultline compile` if the sweep's estimated remaining time exceeds this. Even at 1.15 times the speed,
 # the compiled simulator then saves about as much time as compiling takes.
 SUGGEST_COMPILE_REMAINING_S = 600.0
@@ -135,7 +134,6 @@ def announce_missing_report() -> Iterator[None]:
 @contextmanager
 def interrupt_on_termination() -> Iterator[None]:
     """Treat SIGTERM and SIGHUP like Ctrl-C, unless they are ignored, as under `nohup`. Never lose an interrupt."""
-    previous_hook = sys.unraisablehook
     received_s = -_REPEATED_SIGNAL_S
 
     def interrupt(_number: int, _frame: object) -> None:
@@ -145,25 +143,12 @@ def interrupt_on_termination() -> Iterator[None]:
             received_s = time.monotonic()
             raise KeyboardInterrupt
 
-    def resend_interrupt(unraisable: sys.UnraisableHookArgs) -> None:
-        # Python discards an exception in a finalizer, and one runs for each asyncio task of the servers' clients.
-        if unraisable.exc_type is KeyboardInterrupt:
-            threading.Timer(_RESEND_DELAY_S, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
-        # An interrupt can abandon one of those tasks halfway, and its finalizer then complains.
-        elif not (
-            unraisable.exc_type in (RuntimeError, BaseExceptionGroup) and isinstance(unraisable.object, Coroutine)
-        ):
-            previous_hook(unraisable)
-
-    sys.unraisablehook = resend_interrupt
     numbers = [each for each in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(each) is signal.SIG_DFL]
     for number in numbers:
         signal.signal(number, interrupt)
     try:
-        with warnings.catch_warnings():
-            warnings.filterwarnings("ignore", "coroutine .* was never awaited")  # it can also precede a task's start
+        with resend_discarded_interrupts():
             yield
     finally:
-        sys.unraisablehook = previous_hook
         for number in numbers:
             signal.signal(number, signal.SIG_DFL)
