@@ -29,7 +29,7 @@ from cluster.core.raft.messages import (
 )
 from cluster.core.raft.ready import VoteResponseReceived
 from cluster.core.types import NodeId
-from cluster.telemetry.input_kinds import DISK, PRE_VOTE_RESPONSE, TIMER
+from cluster.telemetry.input_kinds import DISK, PRE_VOTE_RESPONSE, START, TIMER, TRACE_STARTED
 from cluster.telemetry.turns import SentMessage, Turn
 
 
@@ -133,6 +133,17 @@ def _earlier_votes(
     return votes[::-1]
 
 
+def _find_process_start(trace: RunTrace, reset: Turn) -> Turn | None:
+    """Return the start of the process if `reset` only set its first election timer.
+
+    A live node reports its start in a turn of its own, and sets the timer at its first tick.
+    """
+    if reset.input_kind != TIMER or trace.value_before(reset, "election_due_us") is not None:
+        return None
+    first = next((turn for turn in trace.turns_before(reset) if turn.input_kind in (START, TRACE_STARTED)), None)
+    return first if first is not None and first.input_kind == START else None
+
+
 def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Causes:
     """Explain an election timeout: what last reset the timer, and what happened to the leader's messages since."""
     node = timeout_turn.node
@@ -151,6 +162,7 @@ def _explain_timeout(trace: RunTrace, timeout_turn: Turn) -> Causes:
         return Causes(found)
     if isinstance(reset, Gap):
         return Causes([*found, build_gap_claim(reset, timeout_turn.step)])
+    reset = _find_process_start(trace, reset) or reset
     found.append(TimerReset(reset.step, build_turn_claim(trace, reset), first.step, first.at_us - reset.at_us))
     leader = trace.value(node, "leader", reset.step)
     awaited = leader or trace.value(node, "vote", reset.step)

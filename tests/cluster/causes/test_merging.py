@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.causes.claims import TraceIncomplete
 from cluster.causes.diagram import build_rows
 from cluster.causes.lab.merging import TraceMerger
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.causes.raft.summaries import is_election_timeout
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_turn
@@ -19,10 +21,10 @@ from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Tick
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FreezeChanged, ProcessChanged
-from cluster.telemetry.input_kinds import TRACE_STARTED
+from cluster.telemetry.input_kinds import START, TIMER, TRACE_STARTED
 from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, decode_turn_reports, encode_turn_reports
-from cluster.telemetry.turns import FIELDS, GapCause, Turn
-from tests.cluster.causes.live_reports import START_US, events, reports
+from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, GapCause, Turn
+from tests.cluster.causes.live_reports import START_US, events, note_of, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, stored_bytes, traced_run
 from tests.cluster.telemetry.sample_events import opened
 
@@ -65,6 +67,25 @@ def test_merged_trace_has_the_same_turns_and_causes() -> None:
     assert [_causes(merged, turn) for turn in election_wins(merged)] == [
         _causes(trace, turn) for turn in election_wins(trace)
     ]
+
+
+def test_first_election_of_live_nodes_is_timed_from_their_start() -> None:
+    trace = traced_run(PARTITIONED)[0]
+    merged = RunTrace(PROTOCOLS)
+    merger = TraceMerger(merged.add, START_US - 2_000)
+    won = election_wins(trace)[0]
+    for node in PARTITIONED.members:
+        first, *later = trace.turns_of(node, won.step)
+        # Unlike a simulated node, a live one reports its start before its first tick, which here comes 2 ms later.
+        start_us = first.at_us - 2_000
+        start = capture_turn(START_US + start_us, start_us, START, INITIAL_FIELD_VALUES)
+        turns = [replace(first, input_kind=TIMER), *later]
+        merger.add_reports(node, encode_turn_reports([start, *(note_of(turn, trace) for turn in turns)]))
+    merger.merge_until(1 << 60)
+    started, *later = trace.turns_of(won.node, won.step)
+    waited_ms = (next(filter(is_election_timeout, later)).at_us - started.at_us) // 1_000 + 2
+    expected = f"{won.node} resets its election timer (expires {waited_ms} ms later): {won.node} starts"
+    assert expected in map(render, explain_turn(merged, election_wins(merged)[0]))
 
 
 class Harness:
