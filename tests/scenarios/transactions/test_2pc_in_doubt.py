@@ -29,11 +29,21 @@ def test_coordinator_outage_blocks_transfers_and_most_local_moves(real_runs: Rea
     assert fixed["metrics"]["committed"] > 2 * broken["metrics"]["committed"]
 
 
+def count_torn_transfers(run_dir: str) -> int:
+    records = Records(Path(run_dir))
+    committed = {line["txn"] for line in records.ledger("banka") if line["kind"] == "committed"}
+    aborted = {line["txn"] for line in records.ledger("bankb") if line["kind"] == "aborted"}
+    return len(committed & aborted)
+
+
 @pytest.mark.slow
 def test_wrong_guesses_tear_transfers_without_blocking(real_runs: RealRuns) -> None:
-    rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
-    assert rules["heuristic abort after the decision"] == {"torn": IN_DOUBT, "sum": 1}
-    assert rules["standby with no decision log, crash after the decision"] == {"torn": IN_DOUBT, "sum": 1}
+    cases = real_runs.cases(SLUG)
+    rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
+    for name in ("heuristic abort after the decision", "standby with no decision log, crash after the decision"):
+        torn = count_torn_transfers(cases[name]["outcome"]["run_dir"])
+        assert torn >= IN_DOUBT  # the fault holds five; on a busy machine, more can reach the first bank meanwhile
+        assert rules[name] == {"torn": torn, "sum": 1}
     assert rules["table-level locking"] == {"in_doubt": 1}
     assert rules["replicated log without a standby"].keys() == rules["shorter lock wait timeout"].keys() == {"in_doubt"}
 
