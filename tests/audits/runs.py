@@ -1,0 +1,145 @@
+"""Generates simulated runs of the built-in cluster with one to three random faults, and reruns them with fewer."""
+
+import random
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from cluster.core.types import MS, SECOND
+from cluster.sim.branch import Branch
+from cluster.sim.setup import Setup
+from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
+from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.turns import ExternalEvent
+
+FIRST_FAULT_MS = 1_000  # the failure detectors have left their startup grace period by then
+SETTLE_US = 1_500 * MS  # after the last fault, this is enough for several elections
+_STEPS_PER_CHECK = 200
+
+ONE_NODE = ("leader", "leader", "leader", "followers.1", "followers.2")
+SOME_NODES = (*ONE_NODE, "followers", "leader,followers.1", "followers.1,followers.2", "all")
+LINKS = (*SOME_NODES, "leader > followers", "followers > leader", "leader > followers.1", "followers.1 > leader")
+SIDES = (
+    "leader | rest",
+    "leader,followers.1 | rest",
+    "leader | followers.1",
+    "followers.1 | followers.2",
+    "followers.1 | rest",
+    "leader > followers",
+    "followers > leader",
+    "ring",
+    "bridge",
+)
+# Each form is a template and the choices for its blanks. The mild values usually do no harm.
+FAULT_FORMS = (
+    ("crash {}", SOME_NODES),
+    ("crash {}", ONE_NODE),
+    ("pause {}", SOME_NODES),
+    ("pause {}", ONE_NODE),
+    ("isolate {}", ONE_NODE),
+    ("partition {}", SIDES),
+    ("partition {}", SIDES),
+    ("latency {} {}", LINKS, ("5ms", "30ms", "90ms", "200ms", "500ms", "60ms ±40ms")),
+    ("loss {} {}", LINKS, ("5%", "30%", "70%", "90%", "100%")),
+    ("throttle {} {}", LINKS, ("1kB/s", "4kB/s", "256kB/s")),
+    ("{} {} {}", ("dup", "reorder"), LINKS, ("10%", "60%")),
+    ("disk {} {}", SOME_NODES, ("slow 20ms", "slow 200ms", "slow 700ms", "hang", "fail")),
+    ("skew {} {}", SOME_NODES, ("+50ms", "+400ms", "+5s", "-2s")),
+    ("drift {} {}", SOME_NODES, ("0.2", "0.7", "1.05", "3", "8")),
+)
+DURATIONS_MS = (20, 100, 250, 500, 1_000, 1_000, 2_000, 2_000)
+START_GAPS_MS = (0, 30, 150, 400, 900, 2_200)  # from the start of the previous fault, so most faults overlap
+EXPECTATIONS = (
+    "leader within 600ms",
+    "leader for 1s",
+    "writes for 2s",
+    "writes within 600ms",
+    "n2 not suspected for 2s",
+)
+
+
+@dataclass
+class GeneratedRun:
+    """A run, simulated and traced up to `end_us`. `faults` has the start of each fault, by its number."""
+
+    branch: Branch
+    faults: dict[int, ExternalEvent]
+    end_us: int
+    _reruns: dict = field(default_factory=dict)
+
+    def rerun(self, kept, *, seed=0, from_step=0, by_role=False):
+        """Return the raw records of the run with only the faults whose numbers are in `kept`.
+
+        A `seed` other than 0 gives the run other random numbers from step `from_step` on. The faults strike the same
+        nodes as in this run or, if `by_role`, the nodes that have the same roles then.
+        """
+        key = (frozenset(kept), seed, from_step if seed else 0, by_role)
+        if key not in self._reruns:
+            setup = self.branch.setup
+            overrides = [f"before 1 drop fault {number}" for number in self.faults if number not in kept]
+            if seed:
+                overrides.append(f"before {from_step} reseed {seed}")
+            script = setup.script if by_role else self._list_lines_with_node_names()
+            self._reruns[key] = _record(replace(setup, script=script, overrides=tuple(overrides)), self.end_us)
+        return self._reruns[key]
+
+    def _list_lines_with_node_names(self):
+        faults = iter(self.faults.values())
+        lines = []
+        for line in self.branch.setup.script:
+            at, time, command = line.split(" ", 2)
+            lines.append(line if command.startswith("expect") else f"{at} {time} {next(faults).event.text}")
+        return tuple(lines)
+
+
+def generate_run(seed):
+    """Return the run of a seed. Sample again if a fault is rejected, as `crash leader` is while there is no leader."""
+    rng = random.Random(seed)
+    while True:
+        setup, fault_count, end_us = _sample_setup(seed, rng)
+        branch = Branch("a", setup)
+        branch.step_at(end_us)
+        faults = {}
+        for record in branch.trace.events:
+            if isinstance(record.event, FaultBegan):
+                faults.setdefault(record.event.id, record)
+        if len(faults) == fault_count:
+            return GeneratedRun(branch, faults, end_us)
+
+
+def _sample_setup(seed, rng):
+    fault_count = rng.choice((1, 2, 2, 3, 3))
+    lines = []
+    at_ms = end_ms = FIRST_FAULT_MS
+    for _ in range(fault_count):
+        template, *blanks = rng.choice(FAULT_FORMS)
+        duration_ms = rng.choice(DURATIONS_MS)
+        lines.append((at_ms, f"{template.format(*map(rng.choice, blanks))} for {duration_ms}ms"))
+        end_ms = max(end_ms, at_ms + duration_ms)
+        at_ms += rng.choice(START_GAPS_MS)
+    lines.append((rng.choice(lines)[0] + 10, f"expect {rng.choice(EXPECTATIONS)}"))
+    lines.sort(key=lambda line: line[0])
+    setup = Setup(
+        seed=seed,
+        nodes=rng.choice((3, 5)),
+        steps=1,
+        fault_kinds=(),
+        clients=1,
+        think_us=100 * MS,
+        uniform_environment=True,
+        tuning=(("interval", "100ms"),),  # the live rate, at which a fault of a second causes a suspicion
+        keep_going=True,
+        # The last line keeps the run from ending, and adds a client that writes steadily.
+        script=(*(f"at {at_ms}ms {command}" for at_ms, command in lines), "at 60s expect writes within 1s"),
+    )
+    first_election_us = SECOND // 4  # roughly; a script's times count from it
+    return setup, fault_count, first_election_us + end_ms * MS + SETTLE_US
+
+
+def _record(setup, end_us):
+    records = []
+    run = SteppedRun(setup, turn_recorder=TurnRecorder(records.append))
+    while run.world.now < end_us and not run.is_finished:
+        run.advance(_STEPS_PER_CHECK)
+    return records

@@ -1,0 +1,84 @@
+"""Asks `why` about the events of generated runs, and judges the conclusions.
+
+To read the misses of seeds 100 to 199, run `python -m tests.audits.why.audit 100 200`.
+"""
+
+import random
+import sys
+from collections import Counter
+from dataclasses import dataclass
+
+from cluster.causes.debugger import NotReached, ReadOnlyDebugger
+from tests.audits.runs import generate_run
+from tests.audits.why.clauses import find_false_clauses
+from tests.audits.why.events import KINDS, Event, find_events
+from tests.audits.why.experiments import Experiments
+
+
+@dataclass(frozen=True)
+class Judgement:
+    """A conclusion, and its errors."""
+
+    seed: int
+    faults: tuple[str, ...]
+    event: Event
+    conclusion: str
+    errors: tuple[str, ...]
+
+    def __str__(self):
+        heading = f"seed {self.seed}, {self.event.kind} at {self.event.at_us / 1e6:.3f} s: why {self.event.topic}"
+        return "\n  ".join([heading, *self.faults, self.conclusion, *(f"ERROR: {error}" for error in self.errors)])
+
+
+def ask(run, event):
+    """Return the debugger's answer about an event."""
+    debugger = ReadOnlyDebugger(run.branch, None)
+    debugger.step = event.step or run.branch.step_at(event.at_us)
+    return debugger.execute(f"why {event.topic}")
+
+
+def judge_run(run, ask=ask):
+    """Judge the answers about one random event of each kind that the run has after its first fault."""
+    seed = run.branch.setup.seed
+    rng = random.Random(seed)
+    faults = tuple(
+        f"#{number} at {start.event.at_us / 1e6:.3f} s: {start.event.text} ({len(run.branch.nodes)} nodes)"
+        for number, start in run.faults.items()
+    )
+    for kind in KINDS:
+        events = find_events(run.rerun(run.faults), kind, run.end_us)
+        events = [event for event in events if event.at_us >= run.faults[1].event.at_us]
+        if not events:
+            continue
+        event = rng.choice(events)
+        try:
+            answer = ask(run, event)
+        except NotReached as error:
+            yield Judgement(seed, faults, event, "", (f"no answer: {error}",))
+            continue
+        errors = Experiments(run, event, answer.step).find_errors(set(answer.faults))
+        errors += find_false_clauses(run, answer)
+        yield Judgement(seed, faults, event, answer.conclusion, tuple(errors))
+
+
+def audit(seeds, ask=ask):
+    """Return the judgements about the runs of these seeds."""
+    return [judgement for seed in seeds for judgement in judge_run(generate_run(seed), ask)]
+
+
+def format_report(judgements):
+    """List the wrong conclusions, then the share of right ones for each kind of event."""
+    wrong = [judgement for judgement in judgements if judgement.errors]
+    totals = Counter(judgement.event.kind for judgement in judgements)
+    misses = Counter(judgement.event.kind for judgement in wrong)
+    lines = [str(judgement) for judgement in wrong]
+    lines += [f"{kind}: {totals[kind] - misses[kind]} of {totals[kind]}" for kind in KINDS]
+    runs = len({judgement.seed for judgement in judgements})
+    right = len(judgements) - len(wrong)
+    share = right / len(judgements)
+    lines.append(f"{right} of {len(judgements)} conclusions ({share:.1%}) about {runs} runs are right")
+    return "\n".join(lines)
+
+
+if __name__ == "__main__":
+    sys.stdout.write(format_report(audit(range(int(sys.argv[1]), int(sys.argv[2])))) + "\n")
