@@ -1,209 +1,279 @@
-"""Finds the main reason why nodes could not communicate, for the conclusion of a `why` answer.
+"""Chooses the faults that a conclusion names, and words them.
 
-The evidence of an answer lists every fault that touched the nodes. A conclusion names only the *blocker*: the stopped
-process, message loss or delay that accounts for the largest share of the silence. If none accounts for much of it, the
-conclusion names none.
+A node times out after a *wait*, such as 200 ms for a heartbeat. A *blocker* is something that accounts for a part of
+the wait: a stopped process, lost or delayed messages, a disk or a clock. The evidence of an answer lists every fault
+that touched the nodes, but its conclusion names only those that the wait needed.
+
+They are found without reruns, by leaving out one fault after another, the weakest first. A fault stays if the others
+account for clearly less of the wait without it. For example, n1 is paused for 2 s while the clock of n2 runs three
+times as fast, and n2 suspects n1 after 400 ms on that clock. The clock accounts for 267 ms and the pause for 133 ms.
+But the pause outlasts the whole wait, so it is the cause, and the clock only made the suspicion come sooner.
 """
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Sequence
-from itertools import takewhile
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import pairwise
 from typing import Final, NamedTuple
 
-from cluster.causes.claim_builders import responsible_fault_id
-from cluster.causes.silence import faults_on, find_delaying_faults, time_in_flight_us
-from cluster.causes.trace import RunTrace, TracedMessage
-from cluster.commands.verbs import CLOCK_FAULTS
-from cluster.core.types import MS, Micros, NodeId
-from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
-from cluster.telemetry.turns import LostMessage, Turn
+from cluster.core.types import MS, Micros, NodeId, sorted_by_number
+from cluster.text.phrases import join_words
 
-_SHARE_MIN: Final = 0.3
+# Blockers that account for less of a wait than this are a coincidence. The pause between two heartbeats alone can be a
+# third of the shortest election timeout.
+_SHARE_MIN: Final = 0.2
+# A fault is needed if it adds this share of a wait, which is less than a heartbeat interval. In a long wait it is
+# needed if it adds the time in which some node usually times out and wins an election.
+_NEEDED_SHARE: Final = 0.12
+_NEEDED_US: Final[Micros] = 100 * MS
+
+# The clause for one fault, and for several.
 _NETWORK_TEXTS: Final = {
-    "cut": "a partition{fault} blocked",
-    "loss": "packet loss{fault} dropped",
-    "throttle": "a throttled link{fault} dropped",
-    "dropped": "the user dropped",
-    "delay": "a slow link{fault} delayed",
+    "cut": ("a partition{fault} blocked", "partitions{fault} blocked"),
+    "loss": ("packet loss{fault} dropped", "packet loss{fault} dropped"),
+    "throttle": ("a throttled link{fault} held up", "throttled links{fault} held up"),
+    "dropped": ("the user dropped", ""),
+    "delay": ("a slow link{fault} delayed", "slow links{fault} delayed"),
 }
+# The clause for one node, and for several.
+_NODE_TEXTS: Final = {
+    "down": ("{nodes} was down{fault}", "{nodes} were down{fault}"),
+    "paused": ("{nodes} was paused{fault}", "{nodes} were paused{fault}"),
+    "restarted": ("{nodes} crashed{fault} and restarted as a follower", ""),
+    "stepped down": ("{nodes} stepped down", ""),
+    "fast clock": ("{nodes}'s clock ran fast{fault}", "the clocks of {nodes} ran fast{fault}"),
+    "slow clock": ("{nodes}'s clock ran slow{fault}", "the clocks of {nodes} ran slow{fault}"),
+    "clock jump": ("{nodes}'s clock jumped ahead{fault}", "the clocks of {nodes} jumped ahead{fault}"),
+    "slow disk": ("{nodes}'s disk was slow{fault}", "the disks of {nodes} were slow{fault}"),
+    "hung disk": ("{nodes}'s disk hung{fault}", "the disks of {nodes} hung{fault}"),
+    "failed disk": ("{nodes}'s disk failed{fault}", "the disks of {nodes} failed{fault}"),
+}
+_NODE_NAME: Final = re.compile(r"n\d")
+CLOCK_GAINS: Final = ("fast clock", "clock jump")
+
+
+class Cause(NamedTuple):
+    """A clause or a sentence, and the numbers of the faults that it gives as the cause."""
+
+    text: str = ""
+    faults: frozenset[int] = frozenset()
+
+    def within(self, before: str, after: str = "") -> Cause:
+        return Cause(f"{before}{self.text}{after}", self.faults)
+
+    def then(self, separator: str, other: Cause) -> Cause:
+        """Join two causes, unless one is empty."""
+        if not self.text or not other.text:
+            return other if other.text else self
+        return Cause(f"{self.text}{separator}{other.text}", self.faults | other.faults)
 
 
 class Blocker(NamedTuple):
-    """`node` was "down" or "paused". If `node` is "", `cause` is "delay" or the cause of a message loss."""
+    """`cause` is a key of `_NODE_TEXTS` or, if `node` is "", of `_NETWORK_TEXTS`. `fault` is 0 if none caused it."""
 
     cause: str
     node: NodeId = ""
     fault: int = 0
 
-    def describe(self, messages: str) -> str:
-        """Return a clause such as `n1 was paused`, or `a partition (fault #1) blocked` followed by `messages`."""
-        if self.node:
-            return f"{self.node} was {self.cause}"
-        fault = f" (fault #{self.fault})" if self.fault else ""
-        return f"{_NETWORK_TEXTS[self.cause].format(fault=fault)} {messages}"
+    @property
+    def origin(self) -> int | Blocker:
+        """What an explanation keeps or leaves out as a whole: a fault with all of its effects, or this blocker."""
+        return self.fault or self
 
 
-Shares = dict[Blocker, float]  # the fraction of a silence that each blocker accounts for
+class Hindrance(NamedTuple):
+    """A period in which a blocker held up messages.
 
-
-def describe_silence(blocker: Blocker | None, sender: NodeId, duration: str) -> str:
-    """Say why no heartbeat of `sender` arrived, as in `n1 was paused and silent for 406 ms`."""
-    if blocker is None:
-        return f"no heartbeat from {sender} arrived for {duration}"
-    cause = blocker.describe(f"{sender}'s heartbeats")
-    if blocker.node == sender:
-        return f"{cause} and silent for {duration}"
-    if blocker.node:
-        return f"{cause} and received no heartbeat from {sender} for {duration}"
-    return f"{cause} and none arrived for {duration}"
-
-
-def describe_fast_clock(trace: RunTrace, since: Turn, until_step: int, measured_us: Micros) -> str:
-    """Return a clause if a clock fault accounts for much of the silence that a node measured since its turn, or ""."""
-    real_us = trace.last_turn_until(until_step).at_us - since.at_us
-    faults = faults_on(trace, (since.node,), since.step, until_step)
-    if real_us > measured_us * (1 - _SHARE_MIN) or not any(fault.kind in CLOCK_FAULTS for _, fault in faults):
-        return ""
-    return f"{since.node}'s clock ran ahead: only {real_us // MS} ms had passed since the last heartbeat"
-
-
-class Silence:
-    """The period from the turn `since` to a later step, in which a node waited for messages.
-
-    Args:
-        is_periodic: Whether the node waited for the next of a series of heartbeats. Constant latency does not lengthen
-            that wait, so only an increase counts.
+    Attributes:
+        strength: The fraction of the period that it accounts for. It is below 1 for partial faults, such as 30% loss.
+        is_total: Whether nothing at all can get through.
+        link: The two nodes that a network fault separates, in either direction.
     """
 
-    def __init__(self, trace: RunTrace, since: Turn, until_step: int, *, is_periodic: bool) -> None:
-        self._trace = trace
-        self._since = since
-        self._until_step = until_step
-        self._until_us = trace.last_turn_until(until_step).at_us
-        self._duration_us = max(1, self._until_us - since.at_us)
-        self._is_periodic = is_periodic
-
-    def find_one_way_blocker(self, sender: NodeId, receiver: NodeId) -> Blocker | None:
-        """Find what kept the messages of `sender` from `receiver`."""
-        link = self._list_messages((sender,), is_background=False)[frozenset((sender, receiver))]
-        stops = self._weigh_stops((sender, receiver))
-        return _largest(stops | self._weigh_link(link, stops, legs=1))
-
-    def find_quorum_blockers(self, node: NodeId, peers: Sequence[NodeId], count: int) -> dict[Blocker, list[NodeId]]:
-        """Find just enough blockers to explain why `count` of `peers` did not respond, each with its peers.
-
-        Return none if they blocked fewer peers, because the node could then do without those.
-        """
-        links = self._list_messages((node, *peers), is_background=False)
-        blocked: dict[Blocker, dict[NodeId, float]] = defaultdict(dict)
-        for peer in peers:
-            stops = self._weigh_stops((node, peer))
-            for blocker, share in (stops | self._weigh_link(links[frozenset((node, peer))], stops, legs=2)).items():
-                if share >= _SHARE_MIN:
-                    blocked[blocker][peer] = share
-        found = {}
-        explained: set[NodeId] = set()
-        for blocker in sorted(blocked, key=lambda each: -sum(blocked[each].values())):
-            if len(explained) < count and not explained.issuperset(blocked[blocker]):
-                found[blocker] = list(blocked[blocker])
-                explained.update(blocked[blocker])
-        return found if len(explained) >= count else {}
-
-    def find_gossip_blocker(self, source: NodeId, receiver: NodeId, stoppable: Collection[NodeId]) -> Blocker | None:
-        """Find what kept an update of `source` from `receiver`. It needed the processes of `stoppable` to run.
-
-        Any node can relay the update, so a network fault counts by how many links of either end it affected.
-        """
-        ends = (source, receiver)
-        links = self._list_messages(self._trace.nodes, is_background=True)
-        stops = self._weigh_stops(stoppable)
-        faults = {fault.id for _, fault in faults_on(self._trace, ends, self._since.step, self._until_step)}
-        shares = dict(stops)
-        for end in ends:
-            weighed = [
-                self._weigh_link(messages, stops, legs=2)
-                for pair, messages in links.items()
-                if end in pair and any(map(self._is_within, messages)) and not self._weigh_stops(pair - {*ends})
-            ]
-            for blocker in dict.fromkeys(each for link in weighed for each in link if each.fault in (0, *faults)):
-                mean = sum(link.get(blocker, 0) for link in weighed) / len(weighed)
-                shares[blocker] = max(mean, shares.get(blocker, 0))
-        return _largest(shares)
-
-    def _list_messages(
-        self, senders: Iterable[NodeId], *, is_background: bool
-    ) -> defaultdict[frozenset[NodeId], list[TracedMessage]]:
-        """Return the messages by link. An equally long period before the silence shows the usual latency."""
-        trace = self._trace
-        first_us = self._since.at_us - self._duration_us * self._is_periodic
-        links = defaultdict(list)
-        for sender in senders:
-            turns = takewhile(lambda turn: turn.at_us >= first_us, trace.turns_back_from(sender, self._until_step))
-            for sent in (sent for turn in turns for sent in turn.sent):
-                message = trace.find_message(sent.number)
-                if message is not None and (sent.kind in trace.protocols.background_kinds) == is_background:
-                    links[frozenset((sender, sent.receiver))].append(message)
-        return links
-
-    def _is_within(self, message: TracedMessage) -> bool:
-        return message.sent.step > self._since.step or not self._is_periodic
-
-    def _weigh_stops(self, nodes: Iterable[NodeId]) -> Shares:
-        shares: Shares = defaultdict(float)
-        for node in nodes:
-            changes = [(self._since.at_us, self._trace.process_state(node, self._since.step))]
-            changes += [
-                (record.event.at_us, record.event.state)
-                for record in self._trace.events
-                if isinstance(record.event, ProcessChanged)
-                and record.event.node == node
-                and self._since.step < record.step <= self._until_step
-            ]
-            end_us = self._until_us
-            for start_us, state in reversed(changes):
-                if state in ("down", "paused"):
-                    shares[Blocker(state, node)] += self._share_between(start_us, end_us)
-                end_us = start_us
-        return dict(shares)
-
-    def _weigh_link(self, link: Sequence[TracedMessage], stops: Shares, legs: int) -> Shares:
-        """Weigh the losses and delays on one link, where an exchange takes `legs` messages in a row."""
-        trace = self._trace
-        messages = list(filter(self._is_within, link))
-        outcomes = (trace.message_outcome(message, self._until_step) for message in messages)
-        losses = Counter(
-            Blocker(lost.cause, fault=responsible_fault_id(trace, lost))
-            for lost in outcomes
-            if isinstance(lost, LostMessage) and lost.cause in _NETWORK_TEXTS
-        )
-        running = 1 - max(stops.values(), default=0)
-        # A partition blocks a link even while nothing is sent. Other losses affect only the messages that they hit.
-        shares = {
-            blocker: self._share_of_fault(blocker.fault) if blocker.cause == "cut" else running * count / len(messages)
-            for blocker, count in losses.items()
-        }
-        earlier = (message for message in link if not self._is_within(message))
-        usual_us = min((each.received.at_us - each.sent.at_us for each in earlier if each.received), default=0)
-        if messages:
-            slowest = max(messages, key=lambda message: time_in_flight_us(trace, message, self._until_step))
-            share = legs * (time_in_flight_us(trace, slowest, self._until_step) - usual_us) / self._duration_us
-            if faults := find_delaying_faults(trace, (slowest,), self._until_step):
-                # The trace does not show how much each of several faults added.
-                fault = min(faults) if len(faults) == 1 else 0
-                shares[Blocker("delay", fault=fault)] = min(share, running)
-        return shares
-
-    def _share_of_fault(self, fault_id: int) -> float:
-        events = [record.event for record in self._trace.events]
-        starts = (event.at_us for event in events if isinstance(event, FaultBegan) and event.id == fault_id)
-        ends = (event.at_us for event in events if isinstance(event, FaultEnded) and event.id == fault_id)
-        return self._share_between(next(starts, self._since.at_us), next(ends, self._until_us))
-
-    def _share_between(self, start_us: Micros, end_us: Micros) -> float:
-        return max(0, min(end_us, self._until_us) - max(start_us, self._since.at_us)) / self._duration_us
+    blocker: Blocker
+    start_us: Micros
+    end_us: Micros
+    strength: float = 1.0
+    is_total: bool = False
+    link: frozenset[NodeId] = frozenset()
 
 
-def _largest(shares: Shares) -> Blocker | None:
-    return max((each for each in shares if shares[each] >= _SHARE_MIN), key=shares.__getitem__, default=None)
+class ClockGain(NamedTuple):
+    """The time that a fault added to the clock of a waiting node. `rate` is the gain per second, or 0 for a jump."""
+
+    blocker: Blocker
+    gain_us: Micros
+    rate: float = 0.0
+
+
+def add_strengths(hindrances: Iterable[Hindrance]) -> float:
+    return min(1.0, sum(hindrance.strength for hindrance in hindrances))
+
+
+class Wait(NamedTuple):
+    """A period in which a node received nothing that it waited for.
+
+    Attributes:
+        limit_us: The wait after which the node times out, by its own clock, or 0 if it has no timer.
+        gains: What the faults of that clock added to the wait.
+        usual_us: The longest wait without any hindrance, such as the time between two heartbeats.
+        weigh: Returns how far simultaneous hindrances block the messages, from 0 to 1. The default is for one route.
+    """
+
+    start_us: Micros
+    end_us: Micros
+    hindrances: Sequence[Hindrance]
+    limit_us: Micros = 0
+    gains: Sequence[ClockGain] = ()
+    usual_us: Micros = 0
+    weigh: Callable[[Sequence[Hindrance]], float] = add_strengths
+
+    @property
+    def length_us(self) -> Micros:
+        """The time that an explanation must account for."""
+        return max(1, self.limit_us or self.end_us - self.start_us)
+
+    def list_blockers(self) -> list[Blocker]:
+        """Return the blockers that were present during the wait."""
+        present = [each for each in self.hindrances if each.start_us < self.end_us and each.end_us > self.start_us]
+        return [*(each.blocker for each in present), *(gain.blocker for gain in self.gains)]
+
+    def share_of(self, origins: Collection[int | Blocker]) -> float:
+        """Return the fraction of the wait that these faults account for."""
+        hindrances = [each for each in self.hindrances if each.blocker.origin in origins]
+        blocked_us = 0.0
+        for start_us, end_us, weight in self._weigh_slices(hindrances):
+            blocked_us += weight * max(0, min(end_us, self.end_us) - max(start_us, self.start_us))
+        total_us = blocked_us
+        for gain in self.gains:
+            if gain.blocker.origin in origins:
+                # A fast clock only stretches the silence that there would be.
+                total_us += min(gain.gain_us, gain.rate * (blocked_us + self.usual_us)) if gain.rate else gain.gain_us
+        return min(1.0, total_us / self.length_us)
+
+    def is_outlasted_by(self, origins: Collection[int | Blocker]) -> bool:
+        """Check whether these faults block every message for the whole limit, from a time within the wait or before."""
+        if not self.limit_us:
+            return False
+        hindrances = [each for each in self.hindrances if each.is_total and each.blocker.origin in origins]
+        blocked_since_us = None
+        for start_us, end_us, weight in self._weigh_slices(hindrances):
+            if weight < 1:
+                blocked_since_us = None
+                continue
+            if blocked_since_us is None:
+                blocked_since_us = max(start_us, self.start_us)
+            if blocked_since_us < self.end_us and end_us - blocked_since_us >= self.limit_us:
+                return True
+        return False
+
+    def _weigh_slices(self, hindrances: Sequence[Hindrance]) -> list[tuple[Micros, Micros, float]]:
+        times_us = sorted({time_us for each in hindrances for time_us in (each.start_us, each.end_us)})
+        return [
+            (start_us, end_us, self.weigh([each for each in hindrances if each.start_us <= start_us < each.end_us]))
+            for start_us, end_us in pairwise(times_us)
+            if end_us > self.start_us
+        ]
+
+
+class Findings(NamedTuple):
+    """The blockers that some waits needed, and those that only made them end sooner."""
+
+    causes: tuple[Blocker, ...] = ()
+    hasteners: tuple[Blocker, ...] = ()
+
+
+def find_blockers(waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NEEDED_US) -> Findings:
+    """Find the fewest faults that explain `count` of the waits. Find none if the faults explain fewer waits.
+
+    `needed_us` is the shortest time without any blocker in which the wait would probably have ended.
+    """
+    if not 0 < count <= len(waits):
+        return Findings()
+
+    def measure(origins: Collection[int | Blocker], *, counts_future: bool) -> float:
+        shares = [1.0 if counts_future and wait.is_outlasted_by(origins) else wait.share_of(origins) for wait in waits]
+        return sorted(shares)[-count]
+
+    blockers = list(dict.fromkeys(blocker for wait in waits for blocker in wait.list_blockers()))
+    origins = sorted(dict.fromkeys(each.origin for each in blockers), key=lambda origin: _rank(waits, origin))
+    if measure(origins, counts_future=True) < _SHARE_MIN:
+        return Findings()
+    margin = min(_NEEDED_SHARE, needed_us / max(wait.length_us for wait in waits))
+    target = measure(origins, counts_future=False) - margin
+    kept = set(origins)
+    for origin in origins:
+        if measure(kept - {origin}, counts_future=True) > max(0, target):
+            kept.remove(origin)
+    share = measure(kept, counts_future=False)
+    hasteners = [origin for origin in origins if measure(kept | {origin}, counts_future=False) > share + margin]
+    return Findings(
+        causes=tuple([blocker for blocker in blockers if blocker.origin in kept]),
+        hasteners=tuple([blocker for blocker in blockers if blocker.origin in hasteners]),
+    )
+
+
+def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[float, bool, Micros]:
+    """Return a sort key that is lowest for the weakest fault and, among equals, for the one that came last."""
+    hindrances = [each for wait in waits for each in wait.hindrances if each.blocker.origin == origin]
+    share = sum(wait.share_of({origin}) for wait in waits) / len(waits)
+    start_us = min((each.start_us for each in hindrances), default=waits[0].end_us)
+    return round(share, 2), any(each.is_total for each in hindrances), -start_us
+
+
+# ---- wording ---------------------------------------------------------------------------------------------------------
+
+
+def describe_blockers(blockers: Iterable[Blocker], messages: str) -> Cause:
+    """Return a clause such as `n1 and n2 were paused (fault #2)`, or `a partition (fault #1) blocked` + `messages`."""
+    groups: dict[tuple[str, int], set[Blocker]] = {}
+    for blocker in sorted(blockers, key=lambda blocker: blocker.fault):
+        # Network faults of one kind share a clause, because it does not say which links each of them affects.
+        groups.setdefault((blocker.cause, blocker.fault if blocker.node else 0), set()).add(blocker)
+    cause = Cause()
+    for (kind, _), group in groups.items():
+        faults = frozenset([blocker.fault for blocker in group if blocker.fault])
+        if kind in _NETWORK_TEXTS:
+            text = f"{_NETWORK_TEXTS[kind][len(faults) > 1].format(fault=_cite(faults))} {messages}"
+            messages = "them" if messages.endswith("s") else "it"
+        else:
+            nodes = join_words(sorted_by_number(blocker.node for blocker in group))
+            text = _NODE_TEXTS[kind][len(group) > 1].format(nodes=nodes, fault=_cite(faults))
+        cause = cause.then(", and ", Cause(text, faults))
+    return cause
+
+
+def _cite(faults: Collection[int]) -> str:
+    numbers = join_words([f"#{fault}" for fault in sorted(faults)])
+    return f" (fault{'s' if len(faults) > 1 else ''} {numbers})" if faults else ""
+
+
+def describe_silence(blockers: Sequence[Blocker], sender: NodeId, duration: str) -> Cause:
+    """Say why no heartbeat of `sender` arrived, as in `n1 was paused (fault #1) and silent for 406 ms`."""
+    if not blockers:
+        return Cause(f"no heartbeat from {sender} arrived for {duration}; the trace shows no fault behind that")
+    cause = describe_blockers(blockers, f"{sender}'s heartbeats")
+    if all(blocker.cause in CLOCK_GAINS for blocker in blockers):
+        return cause.within("", f", only {duration} after {sender}'s last heartbeat")
+    if len({blocker.origin for blocker in blockers}) == 1:
+        first = blockers[0]
+        if first.cause == "restarted":
+            return cause
+        if first.cause in ("down", "paused") and {blocker.node for blocker in blockers} == {sender}:
+            return cause.within("", f" and silent for {duration}")
+        if not first.node:
+            return cause.within("", f" and none arrived for {duration}")
+    return cause.within("", f", so no heartbeat from {sender} arrived for {duration}")
+
+
+def describe_hasteners(hasteners: Sequence[Blocker], messages: str) -> Cause:
+    """Return the sentence about the faults that only changed the timing. It gives no fault as the cause."""
+    if not hasteners:
+        return Cause()
+    return Cause(f"It only came sooner because {describe_blockers(hasteners, messages).text}")
+
+
+def capitalize_unless_node(text: str) -> str:
+    """Begin a sentence with a capital letter, unless it begins with the name of a node."""
+    return text if _NODE_NAME.match(text) else text[:1].upper() + text[1:]

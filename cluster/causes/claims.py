@@ -13,6 +13,7 @@ Invariant: a claim states only what the run's trace shows. Missing data is repor
 from __future__ import annotations
 
 import re
+from enum import StrEnum
 
 import msgspec
 
@@ -279,6 +280,24 @@ class InvariantViolated(Claim, frozen=True):
 
     invariant: str
     evidence: str
+
+
+class Lack(StrEnum):
+    """What a cluster lacks during an outage."""
+
+    LEADER = "leader"
+    WRITES = "writes"
+
+
+class Outage(Claim, frozen=True):
+    """The cluster has no working leader, or commits no writes. If `is_over`, that lasted until this step.
+
+    `at_us` is the time of this step.
+    """
+
+    lacks: Lack
+    at_us: Micros
+    is_over: bool
 
 
 class ProofItem(Claim, frozen=True, tag="witnessed"):

@@ -12,6 +12,7 @@ from typing import Final
 
 import msgspec
 
+from cluster.causes.claims import Lack
 from cluster.causes.pattern_parser import NUMBER_PATTERN, WordReader, read_pattern, read_targets, split_line
 from cluster.causes.patterns import Pattern, Targets
 from cluster.causes.protocol_set import ProtocolSet
@@ -76,12 +77,13 @@ class Find(msgspec.Struct, frozen=True):
 
 
 class Why(msgspec.Struct, frozen=True):
-    """Explain a message, a pattern, a violation or a step. With no field set, explain the current step."""
+    """Explain a message, a pattern, a violation, an outage or a step. With no field set, explain the current step."""
 
     message_id: int = 0
     pattern: Pattern | None = None
     violation: bool = False
     step: int | None = None
+    lacks: Lack | None = None
 
 
 class Show(msgspec.Struct, frozen=True):
@@ -368,6 +370,14 @@ def _read_why(line: WordReader, protocols: ProtocolSet) -> Why:
         return Why()
     if line.accept("violation"):
         return Why(violation=True)
+    if line.next_word == "no" and not protocols.has_user_nodes:
+        line.take("")
+        word = line.take("'leader' or 'writes'")
+        if word.key not in tuple(Lack):
+            raise invalid_word(word, "'leader' or 'writes'", tuple(map(str, Lack)))
+        return Why(lacks=Lack(word.key))
+    if line.remaining_words in (["no", lack] for lack in Lack):
+        raise UsageError("only the built-in nodes report enough to explain an outage; try 'why violation'")
     if message_id := _MESSAGE_ID.match(line.next_word):
         line.take("")
         return Why(message_id=int(message_id[1]))

@@ -17,7 +17,7 @@ import msgspec
 from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
 from cluster.causes.claim_builders import build_node_status_claims
-from cluster.causes.claims import Claim, InvariantViolated, ProofItem
+from cluster.causes.claims import Claim, FaultStarted, InvariantViolated, Lack, ProofItem
 from cluster.causes.conclusions import conclude
 from cluster.causes.debuggable_run import DebuggableRun, ReportedViolation
 from cluster.causes.descriptions import describe_turn, format_seconds
@@ -30,7 +30,7 @@ from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Match, Pattern, event
 from cluster.causes.reasons import Reason, in_time_order, render_reasons
 from cluster.causes.rendering import format_violation, render
 from cluster.causes.shiviz import export_shiviz
-from cluster.causes.silence import gap_claims
+from cluster.causes.silence import gap_claims, relevant_fault_claims
 from cluster.causes.step_claims import claims_at_step
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import CitedObservation, explain_violation, list_violations
@@ -55,6 +55,7 @@ _NON_MESSAGE_INPUT_PHRASES: Final = {
     REQUEST: "a client request to",
     COMMAND: "a command to",
 }
+_LACKED: Final = {Lack.LEADER: "a leader", Lack.WRITES: "writes"}
 Exporter = Callable[[RunTrace, int, int], Export]  # (trace, first step, last step)
 WriteFile = Callable[[str, bytes], None]  # (file name, content)
 
@@ -75,6 +76,7 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
             shows what the earlier lines say.
         conclusion: The conclusion of `why`, `compare` or `what if`, or "". It is also the first line of `text`. The
             other lines of `why` are then in time order, whereas `reasons` always starts with the explained event.
+        faults: The numbers of the faults that the conclusion of `why` gives as the cause.
     """
 
     step: int
@@ -85,6 +87,7 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
     matches: tuple[Match, ...] = msgspec.field(default=(), name="hits")
     first_ui_line: int = msgspec.field(default=0, name="summary_line")
     conclusion: str = ""
+    faults: tuple[int, ...] = ()
 
 
 RunT = TypeVar("RunT", bound=DebuggableRun)
@@ -348,23 +351,37 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     def _why(self, command: debug_commands.Why) -> CommandResult:
         claims = self.explain(command)
-        reasons = render_reasons(claims)
-        if not reasons:
+        if not claims:
             raise NotReached(self._no_reason_text(command))
+        conclusion, faults = conclude(self.run.trace, claims, self._list_injected_bugs() if command.violation else ())
+        reasons = render_reasons([*claims, *self._cite_faults(faults, claims)])
         width = len(str(max(reason.step for reason in reasons)))
-        conclusion = conclude(self.run.trace, claims, self._list_injected_bugs() if command.violation else ())
         lines = [conclusion] if conclusion else []
         if isinstance(claims[0], InvariantViolated):
             for explainer in self.run.trace.protocols.explainers:
                 lines += explainer.describe_failure(claims[0].invariant)
         lines += [f"{each.step:>{width}}  {each.text}" for each in (in_time_order(reasons) if conclusion else reasons)]
-        return msgspec.structs.replace(self._build_result(*lines, reasons=reasons), conclusion=conclusion)
+        result = self._build_result(*lines, reasons=reasons)
+        return msgspec.structs.replace(result, conclusion=conclusion, faults=tuple(sorted(faults)))
+
+    def _cite_faults(self, faults: frozenset[int], claims: Sequence[Claim]) -> list[Claim]:
+        """Return the starts of the faults that a conclusion names, unless its evidence has them."""
+        missing = faults - {claim.fault for claim in claims if isinstance(claim, FaultStarted)}
+        step = max(claim.step for claim in claims)
+        return list(relevant_fault_claims(self.run.trace, (), step, step, missing)) if missing else []
 
     def explain(self, command: debug_commands.Why) -> list[Claim]:
         """Return the claims that answer a `why` command, or [] if the run has no such event or message."""
         trace = self.run.trace
         if command.violation:
             return self._explain_violation()
+        if command.lacks is not None:
+            if not self.step:  # nothing has happened at step 0, so the question is about the whole run
+                self.run.finish()
+            step = self.step or self.run.steps_available
+            explainers = trace.protocols.explainers
+            answers = (each.explain_outage(trace, command.lacks, step, self.run.at_us(step)) for each in explainers)
+            return list(next(filter(None, answers), ()))
         if command.message_id:
             self.run.find_message(command.message_id)
             return explain_message(trace, command.message_id)
@@ -431,6 +448,9 @@ class ReadOnlyDebugger(Generic[RunT]):
         """Return the error text for a `why` command that has no answer."""
         if command.message_id:
             return self._no_message_text(command.message_id)
+        if command.lacks is not None:
+            step = self.step or self.run.steps_available
+            return f"the trace shows no time without {_LACKED[command.lacks]} up to step {step}"
         if command.pattern is not None:
             step = self.step or self.run.steps_available
             gaps = gap_claims(self.run.trace, self.run.nodes, 0, step)

@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 
 import msgspec
 
-from cluster.causes.claims import Claim, InputHandled, MessageSummary
+from cluster.causes.blockers import Cause
+from cluster.causes.claims import Claim, InputHandled, Lack, MessageSummary
 from cluster.causes.message_kinds import MessageKind
 from cluster.causes.pattern_events import EventType
-from cluster.core.types import NodeId
+from cluster.core.types import Micros, NodeId
 from cluster.telemetry.turns import SentMessage, TraceReport, Turn, Value
 from cluster.telemetry.violations import ViolationDetail
 
@@ -57,6 +58,7 @@ class ViolationQuery(msgspec.Struct, frozen=True):
     detail: ViolationDetail
     cited_nodes: tuple[NodeId, ...] | None
     proof_steps: tuple[int, ...] = ()
+    at_us: Micros = 0
 
 
 class SuggestedStep(msgspec.Struct, frozen=True):
@@ -183,9 +185,13 @@ class Explainer:
         """Find the causes of a violation. The default lists the causes of the step at which it occurred."""
         return None
 
-    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
-        """State the main cause of the first claim of an answer, without a final full stop. "" selects the default."""
-        return ""
+    def explain_outage(self, trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Sequence[Claim]:
+        """Answer `why no leader` or `why no writes` at `step`, whose time is `at_us`."""
+        return ()
+
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> Cause:
+        """State the causes of the first claim of an answer, without a final full stop. No text selects the default."""
+        return Cause()
 
     # ---- node state ---------------------------------------------------------------------------------------------
 

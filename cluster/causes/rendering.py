@@ -14,6 +14,7 @@ from cluster.causes import claims
 from cluster.causes.claims import Claim, MessageSummary
 from cluster.commands import display_command
 from cluster.commands.injected_bugs import INJECTED_BUGS
+from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.types import MS, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.turns import GapCause
@@ -212,7 +213,9 @@ def _render_traffic_pending(claim: claims.TrafficPending) -> str:
 @render.register
 def _render_fault_started(claim: claims.FaultStarted) -> str:
     ended = "" if claim.ended_step is None else f", until step {claim.ended_step}"
-    return f"fault #{claim.fault} began: {display_command(claim.command)}{ended}"
+    is_clock_fault = claim.command.partition(" ")[0] in CLOCK_FAULTS
+    note = "; a node reports durations by its own clock" if is_clock_fault else ""
+    return f"fault #{claim.fault} began: {display_command(claim.command)}{ended}{note}"
 
 
 @render.register
@@ -257,6 +260,13 @@ def _render_process_state_changed(claim: claims.ProcessStateChanged) -> str:
 @render.register
 def _render_invariant_violated(claim: claims.InvariantViolated) -> str:
     return format_violation(claim.invariant, claim.evidence)
+
+
+@render.register
+def _render_outage(claim: claims.Outage) -> str:
+    if claim.lacks is claims.Lack.LEADER:
+        return "a leader is elected" if claim.is_over else "no leader can commit"
+    return "a write is committed" if claim.is_over else "no write is being committed"
 
 
 @render.register

@@ -74,7 +74,8 @@ def explain_violation(
     detail = violation.detail or ViolationDetail()
     explainer = trace.protocols.explainer_of_invariant(detail.expected or violation.check_name)
     proof_steps = tuple(sorted(claim.step for claim in proof))
-    query = ViolationQuery(step, violation.check_name, detail, tuple(cited_nodes) if proof else None, proof_steps)
+    cited = tuple(cited_nodes) if proof else None
+    query = ViolationQuery(step, violation.check_name, detail, cited, proof_steps, violation.at_us)
     causes = explainer.explain_violation(trace, query, nodes)
     bugs = [claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS]
     return [

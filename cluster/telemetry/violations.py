@@ -10,6 +10,8 @@ from cluster.telemetry.work import StalledKind
 
 EXPECTED_SUSPICION = "suspected"
 EXPECTED_TRUST = "not suspected"
+EXPECTED_LEADER = "leader"
+EXPECTED_WRITES = "writes"
 
 
 class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
@@ -26,7 +28,7 @@ class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
         hint: A phrase about that exit, for display.
         progress: For a server that is still starting, the time and text of its last log line.
         stalled: For an application that never recovered, the kind of request that kept failing.
-        expected: For a missed expectation about a suspicion, `EXPECTED_SUSPICION` or `EXPECTED_TRUST`.
+        expected: For a missed expectation that `why` can explain, one of the constants above.
     """
 
     nodes: tuple[NodeId, ...] = ()

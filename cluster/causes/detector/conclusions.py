@@ -4,45 +4,80 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.causes.blockers import Silence, describe_fast_clock, describe_silence
+from cluster.causes.blockers import Cause, describe_blockers, describe_hasteners, describe_silence, find_blockers
 from cluster.causes.claims import Claim, InvariantViolated
 from cluster.causes.detector.claims import PhiReading, SuspectedBy, SuspicionEnded, SuspicionStarted
+from cluster.causes.detector.state import detector_at, silence_limit_us
 from cluster.causes.detector.suspicions import find_restart, registers_heartbeat
 from cluster.causes.gossip.rendering import format_duration
+from cluster.causes.hindrances import Conditions
+from cluster.causes.silence import faults_on
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import take_until_process_start
+from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.raft.ready import ProcessResumed
+from cluster.core.types import Micros
+from cluster.telemetry.input_kinds import TRACE_STARTED
 
 
-def conclude_suspicion(trace: RunTrace, chain: Sequence[Claim]) -> str:
-    """Return the conclusion of an answer about the failure detector, or "" for any other answer."""
+def conclude_suspicion(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
+    """Return the conclusion of an answer about the failure detector, or none for any other answer."""
     match chain:
         case [SuspectedBy(), *detail] | [InvariantViolated(), SuspectedBy(), *detail]:
             return conclude_suspicion(trace, detail)
         case [SuspicionStarted() as started, *_]:
-            return f"{started.node} suspected {started.subject} because {_explain_silence(trace, started)}"
-        case [SuspicionEnded(node=node, subject=subject, silence_us=silence_us), *_]:
-            silence = format_duration(silence_us)
-            return f"{node} stopped suspecting {subject} because a heartbeat arrived after {silence} of silence"
+            return _explain_silence(trace, started).within(f"{started.node} suspected {started.subject} because ")
+        case [SuspicionEnded(node=node, subject=subject, silence_us=silence_us) as ended, *_]:
+            silence = f"{format_duration(silence_us)} of silence{_mark_own_clock(trace, ended)}"
+            return Cause(f"{node} stopped suspecting {subject} because a heartbeat arrived after {silence}")
         case [PhiReading(is_suspected=True) as reading, *_]:
-            return f"{reading.node} suspects {reading.subject} because {_explain_silence(trace, reading)}"
+            return _explain_silence(trace, reading).within(f"{reading.node} suspects {reading.subject} because ")
         case [PhiReading() as reading, *later]:
             asked_step = max(claim.step for claim in (reading, *later))
             is_paused = trace.process_state(reading.node, asked_step) == "paused"
             reason = _explain_tolerance(trace, reading, is_paused=is_paused)
-            return f"{reading.node} does not suspect {reading.subject} because {reason}"
-    return ""
+            return Cause(f"{reading.node} does not suspect {reading.subject} because {reason}")
+    return Cause()
 
 
-def _explain_silence(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> str:
+def _mark_own_clock(trace: RunTrace, claim: SuspicionStarted | SuspicionEnded | PhiReading) -> str:
+    """Return the words that mark a duration as the observer's own reading, if its clock has had a fault."""
+    faults = faults_on(trace, (claim.node,), 0, claim.step)
+    return ", by its own clock" if any(fault.kind in CLOCK_FAULTS for _, fault in faults) else ""
+
+
+def _explain_silence(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> Cause:
     for since in take_until_process_start(trace.turns_back_from(claim.node, claim.step)):
         if since.step < claim.step and registers_heartbeat(since, claim.subject):
-            if fast_clock := describe_fast_clock(trace, since, claim.step, claim.silence_us):
-                return fast_clock
             break
-    silence = Silence(trace, since, claim.step, is_periodic=True)
-    blocker = silence.find_gossip_blocker(claim.subject, claim.node, (claim.subject, claim.node))
-    return describe_silence(blocker, claim.subject, format_duration(claim.silence_us))
+    end_us = trace.last_turn_until(claim.step).at_us
+    if trace.find_gap(claim.node, since.step - (since.input_kind == TRACE_STARTED), claim.step) is None:
+        heard_us = since.at_us
+        silence = format_duration(end_us - heard_us)
+    else:
+        heard_us = end_us - claim.silence_us
+        silence = f"{format_duration(claim.silence_us)}{_mark_own_clock(trace, claim)}"
+    conditions = Conditions(trace, heard_us, end_us, claim.step, is_background=True)
+    findings = find_blockers([conditions.build_gossip_wait(claim.subject, claim.node, _find_limit_us(trace, claim))])
+    messages = f"{claim.subject}'s heartbeats"
+    relays = [each for each in findings.causes if each.node not in ("", claim.subject, claim.node)]
+    others = [each for each in findings.causes if each not in relays]
+    if relays and not all(each.node for each in others):
+        cause = describe_blockers(others, messages)
+        cause = cause.then(", and no other node could relay them: ", describe_blockers(relays, ""))
+        cause = cause.within("", f". None arrived for {silence}")
+    else:  # the relays matter only if the direct link is at fault
+        cause = describe_silence(others, claim.subject, silence)
+    hasteners = [each for each in findings.hasteners if each.node in ("", claim.subject, claim.node)]
+    return cause.then(". ", describe_hasteners(hasteners, messages))
+
+
+def _find_limit_us(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> Micros:
+    """Return the silence after which the observer suspects the subject. A clock jump can far exceed it."""
+    view = detector_at(trace, claim.node, claim.step)
+    if view is None or claim.subject not in view.subjects:
+        return claim.silence_us
+    return silence_limit_us(view.subjects[claim.subject])
 
 
 def _explain_tolerance(trace: RunTrace, reading: PhiReading, *, is_paused: bool) -> str:
@@ -53,15 +88,17 @@ def _explain_tolerance(trace: RunTrace, reading: PhiReading, *, is_paused: bool)
         return f"{reading.node} is paused"
     has_restarted = reading.phi is None and find_restart(trace, reading.node, reading.step) is not None
     restart = f"{reading.node} restarted, and " if has_restarted else ""
+    clock = _mark_own_clock(trace, reading)
     if reading.grace_us:
-        return f"{restart}its startup grace period lasts another {format_duration(reading.grace_us)}"
+        return f"{restart}its startup grace period lasts another {format_duration(reading.grace_us)}{clock}"
     if is_suspended:
-        return f"its own pause suspends detection for another {format_duration(reading.holdoff_remaining_us)}"
+        return f"its own pause suspends detection for another {format_duration(reading.holdoff_remaining_us)}{clock}"
     if reading.silence_us >= reading.limit_us:
         return "it has not checked φ since the silence reached the limit"
     period = "since its startup grace period" if reading.phi is None else "at its last check"
     limit = format_duration(reading.limit_us)
-    return f"{restart}the silence {period}, {format_duration(reading.silence_us)}, was below the limit of {limit}"
+    silence = format_duration(reading.silence_us)
+    return f"{restart}the silence {period}, {silence}, was below the limit of {limit}{clock}"
 
 
 def _count_pauses(trace: RunTrace, reading: PhiReading) -> int:

@@ -11,6 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.blockers import Cause
 from cluster.causes.claims import Claim
 from cluster.causes.detector.claims import Suspects
 from cluster.causes.detector.conclusions import conclude_suspicion
@@ -150,7 +151,7 @@ class DetectorExplainer(Explainer):
         findings: list[Claim] = [summary] if summary.observers or summary.earlier else []
         return [*findings, Suspects(step, node, subjects)] if subjects else findings
 
-    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> Cause:
         return conclude_suspicion(trace, chain)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:

@@ -5,27 +5,28 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import takewhile
 
-from cluster.causes.blockers import Silence
+from cluster.causes.blockers import Cause, describe_blockers, find_blockers
 from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.gossip.claims import RumourArrival, RumourCoverage, RumourRelayed, RumourStarted
 from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.gossip.rumours import matching_rumours
+from cluster.causes.hindrances import Conditions
 from cluster.causes.trace import RunTrace
 from cluster.text.phrases import format_count
 
 
-def conclude_rumour(trace: RunTrace, chain: Sequence[Claim]) -> str:
-    """Return the conclusion of an answer about a rumor, or "" for any other answer."""
+def conclude_rumour(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
+    """Return the conclusion of an answer about a rumor, or none for any other answer."""
     match chain:
         case [RumourCoverage() as coverage, RumourArrival() as arrival, *causes]:
             total = format_count(len(coverage.reached) + len(coverage.missing) + len(coverage.unknown), "node")
             slowest = _explain_arrival(trace, arrival, causes, " last," if arrival.has_arrived else "")
-            return f"the rumor {coverage.text!r} reached {len(coverage.reached)} of {total}; it {slowest}"
+            return slowest.within(f"the rumor {coverage.text!r} reached {len(coverage.reached)} of {total}; it ")
         case [RumourArrival() as arrival, *causes]:
-            return f"the rumor {arrival.text!r} {_explain_arrival(trace, arrival, causes)}"
+            return _explain_arrival(trace, arrival, causes).within(f"the rumor {arrival.text!r} ")
         case [RumourRelayed() as hop, *_]:
-            return f"the rumor {hop.text!r} reached {hop.node} {_describe_path(chain)}"
-    return ""
+            return Cause(f"the rumor {hop.text!r} reached {hop.node} {_describe_path(chain)}")
+    return Cause()
 
 
 def _describe_path(chain: Sequence[Claim]) -> str:
@@ -37,16 +38,15 @@ def _describe_path(chain: Sequence[Claim]) -> str:
     return f"via {' → '.join(path)}"
 
 
-def _explain_arrival(trace: RunTrace, arrival: RumourArrival, causes: Sequence[Claim], rank: str = "") -> str:
+def _explain_arrival(trace: RunTrace, arrival: RumourArrival, causes: Sequence[Claim], rank: str = "") -> Cause:
     node = arrival.node
     text = f"reached {node}{rank} after {format_duration(arrival.delay_us)}"
     text = f"{text} {_describe_path(causes)}" if arrival.has_arrived else f"has not {text}"
     start = next((claim for claim in causes if isinstance(claim, RumourStarted)), None)
     own_causes = takewhile(lambda claim: not isinstance(claim, RumourArrival), causes)
     if start is None:
-        return text
+        return Cause(text)
     cited = {claim.fault for claim in own_causes if isinstance(claim, FaultStarted)}
-    silence = Silence(trace, trace.last_turn_until(start.step), arrival.step, is_periodic=False)
     # Once another node has the rumor, it no longer depends on the origin.
     relayed_step = next(
         (
@@ -58,7 +58,9 @@ def _explain_arrival(trace: RunTrace, arrival: RumourArrival, causes: Sequence[C
     )
     at_origin_us = trace.last_turn_until(relayed_step).at_us - trace.last_turn_until(start.step).at_us
     source = start.node if 2 * at_origin_us > arrival.delay_us else node
-    blocker = silence.find_gossip_blocker(source, node, dict.fromkeys((node, source)))
-    if blocker is None or (blocker.fault and blocker.fault not in cited):
-        return text
-    return f"{text}, because {blocker.describe('gossip')}"
+    start_us = trace.last_turn_until(start.step).at_us
+    conditions = Conditions(trace, start_us, start_us + arrival.delay_us, arrival.step, is_background=True)
+    blockers = find_blockers([conditions.build_gossip_wait(source, node)]).causes
+    if not any(blocker.fault in (0, *cited) for blocker in blockers):
+        return Cause(text)
+    return describe_blockers(blockers, "gossip").within(f"{text}, because ")

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from cluster.causes.blockers import Cause
 from cluster.causes.claims import Claim
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
 from cluster.causes.gossip.conclusions import conclude_rumour
@@ -76,7 +77,7 @@ class GossipExplainer(Explainer):
     ) -> list[Claim] | None:
         return explain_gossip_violation(trace, violation)
 
-    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> Cause:
         return conclude_rumour(trace, chain)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:

@@ -11,9 +11,10 @@ from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import Final
 
-from cluster.causes.blockers import Blocker, Silence
+from cluster.causes.blockers import Blocker, Cause, describe_blockers, find_blockers
 from cluster.causes.claim_builders import build_turn_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim, InputHandled
+from cluster.causes.hindrances import Conditions
 from cluster.causes.own.claims import LeaderSilent
 from cluster.causes.silence import relevant_fault_claims
 from cluster.causes.trace import RunTrace
@@ -101,7 +102,9 @@ def _explain_silence(trace: RunTrace, election: Turn, start: Turn) -> list[Claim
     since = previous if contact is None else trace.sending_turn(contact.trigger) or contact
     if since.step >= start.step:
         return []
-    blocker = Silence(trace, since, start.step, is_periodic=True).find_one_way_blocker(leader, node) or Blocker("")
+    conditions = Conditions(trace, since.at_us, start.at_us, start.step)
+    wait = conditions.build_timed_wait(node, conditions.list_one_way(leader, node, since.at_us))
+    blocker = max(find_blockers([wait]).causes, key=lambda each: wait.share_of({each.origin}), default=Blocker(""))
     silent_us = start.at_us - (contact or since).at_us
     stopped = [blocker.node] if blocker.node else []
     return [
@@ -111,20 +114,21 @@ def _explain_silence(trace: RunTrace, election: Turn, start: Turn) -> list[Claim
     ]
 
 
-def conclude_election(trace: RunTrace, chain: Sequence[Claim]) -> str:
-    """Return the opening sentence of an answer about an election, or "" for any other answer."""
+def conclude_election(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
+    """Return the opening sentence of an answer about an election, or none for any other answer."""
     first = chain[0]
     if not isinstance(first, InputHandled) or not any(map(is_election, trace.turns_at(first.step))):
-        return ""
+        return Cause()
     term = trace.int_value(first.node, "term", first.step)
     text = f"{first.node} became {trace.value(first.node, 'role', first.step)}" + (f" in term {term}" if term else "")
     silence = next((claim for claim in chain if isinstance(claim, LeaderSilent)), None)
     if silence is None:
         is_first = _find_previous_leader(trace, first.step) is None
-        return f"{text}; the trace {'shows no earlier leader' if is_first else 'does not show why'}"
+        return Cause(f"{text}; the trace {'shows no earlier leader' if is_first else 'does not show why'}")
     duration = f"{silence.silent_us // MS:,} ms"
     if not silence.cause:
-        return f"{text} after it had received nothing from the previous leader, {silence.leader}, for {duration}"
+        return Cause(f"{text} after it had received nothing from the previous leader, {silence.leader}, for {duration}")
     blocker = Blocker(silence.cause, silence.stopped_node, silence.fault)
-    cause = blocker.describe(f"the messages of leader {silence.leader}")
-    return f"{text} after {cause}, and {first.node} had received nothing from {silence.leader} for {duration}"
+    cause = describe_blockers([blocker], f"the messages of leader {silence.leader}")
+    silent = f"{first.node} had received nothing from {silence.leader} for {duration}"
+    return cause.within(f"{text} after ", f", and {silent}")

@@ -14,6 +14,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.blockers import Cause
 from cluster.causes.claims import Claim, InputHandled, MessageSummary, TimerInput
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.explainer import Causes, Explainer, StateListing, ViolationQuery
@@ -155,8 +156,8 @@ class ObservedExplainer(Explainer):
             return Causes(explain_election(trace, turn, partial(_find_cause, trace)))
         return Causes((), _find_cause(trace, turn)) if isinstance(turn.input, Emitted) else None
 
-    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
-        return "" if trace.protocols.server_names else conclude_election(trace, chain)
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> Cause:
+        return Cause() if trace.protocols.server_names else conclude_election(trace, chain)
 
     def find_caused_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
         """Return the ids of the messages caused by the message that `turn` received."""

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from typing import ClassVar, cast
 
-from cluster.causes.claims import Claim, InputHandled, MessageSummary
+from cluster.causes.blockers import Cause
+from cluster.causes.claims import Claim, InputHandled, Lack, MessageSummary, Outage
 from cluster.causes.explainer import Causes, Explainer, StateListing, SuggestedStep, ViolationQuery
 from cluster.causes.patterns import Pattern, resolve_targets
 from cluster.causes.raft import rendering  # noqa: F401 - registers the text of the claims
@@ -20,6 +21,7 @@ from cluster.causes.raft.elections import explain_role_change, find_turn_that_de
 from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.raft.nodes import explain_raft_violation, silent_peers_of_leader
+from cluster.causes.raft.outages import explain_outage
 from cluster.causes.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
 from cluster.causes.raft.recorded_log import describe_recorded_log
 from cluster.causes.raft.summaries import (
@@ -33,9 +35,10 @@ from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
 from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage, RequestVoteResponse
-from cluster.core.types import NodeId
+from cluster.core.types import Micros, NodeId
 from cluster.telemetry.input_kinds import MESSAGE_FIELDS
 from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, SentMessage, TraceReport, Turn
+from cluster.telemetry.violations import EXPECTED_LEADER, EXPECTED_WRITES
 
 
 class RaftExplainer(Explainer):
@@ -100,8 +103,16 @@ class RaftExplainer(Explainer):
     def explain_violation(
         self, trace: RunTrace, violation: ViolationQuery, nodes: Sequence[NodeId]
     ) -> list[Claim] | None:
-        """List the client requests, node states and faults behind a violation."""
+        """List the outage behind a missed expectation, or the requests, states and faults behind a violation."""
+        if violation.detail.expected in (EXPECTED_LEADER, EXPECTED_WRITES):
+            outage = explain_outage(trace, Lack(violation.detail.expected), violation.step, violation.at_us)
+            # An outage that is over does not show why the expectation is missed now.
+            if outage and isinstance(outage[0], Outage) and not outage[0].is_over:
+                return outage
         return explain_raft_violation(trace, violation, nodes)
+
+    def explain_outage(self, trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Sequence[Claim]:
+        return explain_outage(trace, lacks, step, at_us)
 
     def describe_status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
         """Describe a node's role, term and log position, for `show NODE`."""
@@ -117,7 +128,7 @@ class RaftExplainer(Explainer):
             return [NonVoter(step, node, str(role))]
         return silent_peers_of_leader(trace, node, step)
 
-    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> str:
+    def conclude(self, trace: RunTrace, chain: Sequence[Claim]) -> Cause:
         return conclude_raft(trace, chain)
 
     def build_listing(self, trace: RunTrace, node: NodeId, name: str, step: int) -> StateListing:

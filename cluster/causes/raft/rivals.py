@@ -6,11 +6,13 @@ from collections.abc import Sequence
 from itertools import takewhile
 from typing import Final
 
-from cluster.causes.blockers import Silence
+from cluster.causes.blockers import describe_blockers, find_blockers
+from cluster.causes.hindrances import Conditions
 from cluster.causes.raft.summaries import is_election_timeout
 from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import reports_of
 from cluster.core.raft.descriptions import summarize_rejection
+from cluster.core.raft.messages import RequestVote
 from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.types import MS, NodeId, sorted_by_number
@@ -30,21 +32,29 @@ def describe_rivals(trace: RunTrace, winner: NodeId, since_step: int, won_step: 
         return ""
     if not timeouts:
         return f". {winner} timed out first"
+    # A node whose disk is stalled lets its timer expire without asking for votes.
+    timeouts = {node: turn for node, turn in timeouts.items() if _asks_for_votes(turn)}
     leaders = {
         trace.int_value(turn.node, "term", turn.step): turn.node
         for turn in trace.changes_on_all_nodes("role")
         if since_step < turn.step <= won_step and trace.value(turn.node, "role", turn.step) == "leader"
     }
     clauses = []
-    term, split = _find_split_vote(turns, set(leaders))
+    term, split = find_split_vote(turns, set(leaders))
     if split:
         clauses.append(f"{join_words(split)} split the vote in term {term}")
     rivals = [timeout for node, timeout in timeouts.items() if node not in (*split, *leaders.values())]
-    clauses += [f"{rival.node} lost {_explain_defeat(trace, rival, own, turns)}" for rival in rivals]
+    defeats = {rival.node: _explain_defeat(trace, rival, own, turns) for rival in rivals}
+    clauses += [f"{rival} lost {defeat}" for rival, defeat in defeats.items() if defeat]
     return f". {'; '.join(clauses[:_CLAUSES_MAX])}" if clauses else ""
 
 
-def _find_split_vote(turns: Sequence[Turn], won_terms: set[int]) -> tuple[int, Sequence[NodeId]]:
+def _asks_for_votes(timeout: Turn) -> bool:
+    is_candidacy = timeout.change("term") is not None  # its requests wait for the disk
+    return is_candidacy or any(isinstance(sent.message, RequestVote) for sent in timeout.sent)
+
+
+def find_split_vote(turns: Sequence[Turn], won_terms: set[int]) -> tuple[int, Sequence[NodeId]]:
     """Return the newest term without a leader in which candidates competed for a vote, and those candidates."""
     candidates: dict[int, set[NodeId]] = {0: set()}
     for vote in (vote for turn in turns for vote in reports_of(turn, VoteDecided)):
@@ -55,6 +65,7 @@ def _find_split_vote(turns: Sequence[Turn], won_terms: set[int]) -> tuple[int, S
 
 
 def _explain_defeat(trace: RunTrace, timeout: Turn, winning_timeout: Turn, turns: Sequence[Turn]) -> str:
+    """Return the end of a sentence about a rival that lost, or "" if the trace shows no reason."""
     rival = timeout.node
     winner = winning_timeout.node
     elected = next(
@@ -70,11 +81,13 @@ def _explain_defeat(trace: RunTrace, timeout: Turn, winning_timeout: Turn, turns
     ahead = sorted_by_number(voter for voter, cause in rejections.items() if cause.code is VoteRule.LOG_BEHIND)
     if ahead and set(ahead) >= set(voters) - {winner}:
         return f"because its log was behind that of {join_words(ahead)}"
-    silence = Silence(trace, timeout, turns[-1].step, is_periodic=False)
-    blocker = next(iter(silence.find_quorum_blockers(rival, voters, len(voters))), None)
+    conditions = Conditions(trace, timeout.at_us, turns[-1].at_us, turns[-1].step)
+    stops = conditions.list_stops(rival)
+    waits = [conditions.build_wait([*stops, *conditions.list_round_trip(rival, voter)]) for voter in voters]
+    blocker = next(iter(find_blockers(waits, len(voters)).causes), None)
     is_later = timeout.at_us > winning_timeout.at_us
     if blocker is not None and (blocker.cause == "cut" or (blocker.cause != "delay" and not is_later)):
-        return f"because {blocker.describe('its election messages')}"
+        return f"because {describe_blockers([blocker], 'its election messages').text}"
     if is_later:
         earlier = [turn for turn in turns if turn.node == rival and turn.step < winning_timeout.step]
         # A rival that had a head start lost for the reason for which that attempt failed.
@@ -85,4 +98,4 @@ def _explain_defeat(trace: RunTrace, timeout: Turn, winning_timeout: Turn, turns
     if rejections:
         voter, cause = (ahead[0], rejections[ahead[0]]) if ahead else rejections.popitem()
         return f"after {voter} rejected it: “{summarize_rejection(cause, rival)}”"
-    return f"because {winner} collected a majority sooner"
+    return ""

@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from cluster.causes.blockers import Silence
+from cluster.causes.blockers import find_blockers
 from cluster.causes.claim_builders import build_gap_claim, build_turn_or_gap_claim
 from cluster.causes.claims import Claim, TrafficLost, TrafficPending
+from cluster.causes.hindrances import Conditions
 from cluster.causes.raft.election_claims import PeerSilent
 from cluster.causes.raft.summaries import build_raft_effects
 from cluster.causes.reasons import remove_repeats
@@ -52,13 +53,14 @@ def find_silencing_step_down(trace: RunTrace, contact: Turn, until_step: int) ->
     """Return the turn in which a leader stepped down, if that is why its follower received nothing after `contact`."""
     leader = contact.sender
     since = trace.sending_turn(contact.trigger) or contact
-    blocker = Silence(trace, since, until_step, is_periodic=True).find_one_way_blocker(leader, contact.node)
-    for turn in trace.changes_of(leader, "role", until_step) if blocker is None or blocker.node else ():
+    for turn in trace.changes_of(leader, "role", until_step):
         role = build_raft_effects(turn).role if turn.step >= since.step else None
         if role is None or role.before != "leader" or role.cause is None:
             continue
-        # A leader that is paused steps down only afterwards, and the pause is then the cause.
-        if not Silence(trace, since, turn.step, is_periodic=True).find_one_way_blocker(leader, contact.node):
+        # A leader that is paused or cut off steps down only afterwards, and that fault is then the cause.
+        conditions = Conditions(trace, since.at_us, turn.at_us, turn.step)
+        wait = conditions.build_wait(conditions.list_one_way(leader, contact.node, since.at_us))
+        if not find_blockers([wait]).causes:
             return turn
     return None
 

@@ -26,7 +26,13 @@ from cluster.telemetry.roster import current_observers, find_running_leader, fin
 from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
-from cluster.telemetry.violations import EXPECTED_SUSPICION, EXPECTED_TRUST, ViolationDetail
+from cluster.telemetry.violations import (
+    EXPECTED_LEADER,
+    EXPECTED_SUSPICION,
+    EXPECTED_TRUST,
+    EXPECTED_WRITES,
+    ViolationDetail,
+)
 from cluster.text.durations import format_duration
 
 # Writes count as stopped after this long without an acknowledgement, or after the whole window if that is shorter.
@@ -60,6 +66,8 @@ class ExpectationCheck:
             expected = ""
             if expect.condition == "suspected":
                 expected = EXPECTED_TRUST if expect.is_negated else EXPECTED_SUSPICION
+            elif expect.condition in (EXPECTED_LEADER, EXPECTED_WRITES) and not expect.is_negated:
+                expected = expect.condition
             self.violation_detail = ViolationDetail(self.expect.targets, expected=expected)
         except UsageError as error:
             self.expect = expect

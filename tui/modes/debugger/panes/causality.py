@@ -85,7 +85,7 @@ def why_conclusion(view: DebugView, ui: UiState) -> str:
 
 @lru_cache(maxsize=8)
 def _conclude_chain(trace: RunTrace, chain: tuple[Reason, ...]) -> str:
-    return conclude(trace, [reason.claim for reason in chain if reason.claim is not None])
+    return conclude(trace, [reason.claim for reason in chain if reason.claim is not None]).text
 
 
 def _chain_of_row(branch: Branch, row: DiagramRow, message_id: int) -> tuple[Reason, ...]:

@@ -1,0 +1,210 @@
+"""Explains why a Raft cluster that had lost its leader did not elect another at once.
+
+A node wins if it runs, its timer expires, its disk stores the new term, and the votes of a majority come back before
+its next timeout. Elections are held up for as long as every voter lacks one of these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Final
+
+from cluster.causes.blockers import Blocker, Cause, Hindrance, Wait, describe_blockers, find_blockers
+from cluster.causes.gossip.rendering import format_duration
+from cluster.causes.hindrances import Conditions, measure_delay_us, weigh_places
+from cluster.causes.raft.leader_loss import ELECTION_TIMEOUT_US, measure_timeout_us
+from cluster.causes.raft.leader_terms import list_candidacies
+from cluster.causes.raft.rivals import find_split_vote
+from cluster.causes.raft.summaries import is_election_timeout
+from cluster.causes.trace import RunTrace
+from cluster.commands import model
+from cluster.core.effects import FromPeer
+from cluster.core.raft.messages import RequestVoteResponse
+from cluster.core.raft.quorum import majority
+from cluster.core.types import MS, Micros, NodeId
+from cluster.telemetry.turns import Turn
+from cluster.text.phrases import format_count, join_words
+
+_VOTING_US: Final[Micros] = 50 * MS  # a healthy election takes a few milliseconds, even on a busy machine
+_CAMPAIGNING: Final = ("precandidate", "candidate")
+_NO_DISK: Final = ("hung disk", "failed disk")
+_SLOWING: Final = ("delay", "throttle", "slow disk", "fast clock", "slow clock")
+_CANDIDATE_ONLY: Final = ("slow clock", "fast clock")
+
+
+def describe_no_majority(blockers: Sequence[Blocker]) -> Cause:
+    """Return a clause such as `too few nodes could reach each other: n1 and n2 were down (fault #1)`."""
+    kinds = {blocker.cause for blocker in blockers}
+    if kinds.isdisjoint(_NO_DISK):
+        lack = "reach each other"
+    elif kinds.issubset(_NO_DISK):
+        lack = "write to disk"
+    else:
+        lack = "reach each other and write to disk"
+    return describe_blockers(blockers, "their traffic").within(f"too few nodes could {lack}: ")
+
+
+class Elections:
+    """The attempts of `voters` to elect a leader of a term above `term`, from `start_us` until the step `step`."""
+
+    def __init__(
+        self, trace: RunTrace, voters: Sequence[NodeId], term: int, start_us: Micros, step: int, end_us: Micros
+    ) -> None:
+        self._trace = trace
+        self._voters = voters
+        self._step = step
+        self._conditions = Conditions(trace, start_us, end_us, step)
+        self._turns = _list_turns_since(trace, start_us, step)
+        self._timeouts = [turn for turn in self._turns if is_election_timeout(turn)]
+        self._timeout_us = max([ELECTION_TIMEOUT_US, *map(measure_timeout_us, self._timeouts)])
+        self._candidacies = list_candidacies(trace, term, step)
+        self._terms = {trace.int_value(turn.node, "term", turn.step) for turn in self._candidacies}
+        self._running = [node for node in voters if trace.process_state(node, step) not in ("down", "paused")]
+        self._logs = {
+            node: (trace.int_value(node, "last_term", step), trace.int_value(node, "last_index", step))
+            for node in voters
+        }
+
+    def explain_delay(self, known: frozenset[int]) -> Cause:
+        """Return a clause that says what held the elections up, or an empty one if they took their usual course.
+
+        The conclusion names the `known` faults anyway, so they are repeated only if they are the main point.
+        """
+        conditions = self._conditions
+        is_voting_slow = any(conditions.end_us - turn.at_us > _VOTING_US for turn in self._candidacies)
+        if not is_voting_slow and conditions.end_us - conditions.start_us <= self._timeout_us:
+            return self._describe_split_vote()
+        wait = conditions.build_wait(self._list_hindrances())
+        blockers = find_blockers([wait._replace(weigh=partial(_weigh_best_candidate, self._logs))]).causes
+        kinds = {blocker.cause for blocker in blockers}
+        news = [blocker for blocker in blockers if blocker.cause in _SLOWING or blocker.fault not in known]
+        if "slow clock" in kinds:
+            return self._describe_idle_candidates(news)
+        if not kinds.isdisjoint(_SLOWING):
+            return self._describe_slow_votes(news)
+        return describe_no_majority(blockers) if blockers else self._describe_split_vote()
+
+    def describe_progress(self) -> str:
+        """Say how far elections that take their usual course have come."""
+        candidates = [node for node in self._running if self._trace.value(node, "role", self._step) in _CAMPAIGNING]
+        if candidates:
+            return f"{join_words(candidates)} {'is' if len(candidates) == 1 else 'are'} asking for votes"
+        has_gap = any(self._trace.find_gap(node, self._step, self._step) for node in self._running)
+        # The followers of a leader that steps down may have timed out just before.
+        turns = _list_turns_since(self._trace, self._conditions.start_us - self._timeout_us, self._step)
+        return "" if has_gap or any(map(is_election_timeout, turns)) else "no election timer has expired yet"
+
+    def _list_hindrances(self) -> list[Hindrance]:
+        """List the hindrances. A delay has the share of the election timeout that it takes up as its strength."""
+        conditions = self._conditions
+        links = [(node, peer) for node in self._voters for peer in self._voters if peer != node]
+        hindrances = conditions.list_losses(links)
+        for node in self._voters:
+            hindrances += conditions.list_stops(node)
+            hindrances += conditions.list_disk_faults(node, self._timeout_us)
+            hindrances += conditions.list_slow_clocks(node)
+        for fault in conditions.faults:
+            if delay_us := measure_delay_us(fault, is_new=True):
+                strength = min(1.0, delay_us / self._timeout_us)
+                delay = Hindrance(Blocker("delay", fault=fault.id), fault.start_us, fault.end_us + delay_us, strength)
+                hindrances += [delay._replace(link=frozenset(link)) for link in links if link in fault.links]
+            if isinstance(fault.command, model.Drift) and fault.command.factor > 1:
+                for node in fault.nodes:
+                    blocker = Blocker("fast clock", node, fault.id)
+                    hindrances.append(Hindrance(blocker, fault.start_us, fault.end_us, 1 - 1 / fault.command.factor))
+        return hindrances
+
+    def _describe_split_vote(self) -> Cause:
+        # The newest election may yet be won, or just has been.
+        term, rivals = find_split_vote(self._turns, {max(self._terms, default=-1)})
+        return Cause(f"{join_words(rivals)} split the vote in term {term}") if rivals else Cause()
+
+    def _describe_idle_candidates(self, blockers: Sequence[Blocker]) -> Cause:
+        cause = describe_blockers(blockers, "the votes")
+        slow = {blocker.node for blocker in blockers if blocker.cause == "slow clock"}
+        electable = [node for node in self._running if self._count_possible_votes(node) >= majority(len(self._voters))]
+        has_stood = any(turn.node in electable for turn in self._timeouts)
+        if len(electable) == 1 and electable[0] in slow and not has_stood:
+            return cause.within(f"only {electable[0]} has a log that can win, and it never stood: ")
+        return cause.within("the nodes that could win were slow to stand: ")
+
+    def _count_possible_votes(self, node: NodeId) -> int:
+        return sum(self._logs[peer] <= self._logs[node] for peer in self._running)
+
+    def _describe_slow_votes(self, blockers: Sequence[Blocker]) -> Cause:
+        cause = describe_blockers(blockers, "the votes")
+        if not any(map(self._is_late_vote, self._turns)):
+            return cause.within("the voting was slow: ")
+        failures = len(self._terms) - 1  # the newest election has not failed yet, or was won
+        lead = f"{format_count(failures, 'election')} failed: " if failures > 0 else "the voting was slow: "
+        if write_us := self._find_write_time_us(blockers):
+            writes = f"two writes of {format_duration(write_us)}"
+            return cause.within(lead, f", so each vote needed {writes}, and arrived after the next timeout")
+        return cause.within(lead, ", so votes arrived after the next timeout")
+
+    def _find_write_time_us(self, blockers: Sequence[Blocker]) -> Micros:
+        """Return the time of a write if the only blocker is one slow disk fault on all running voters, or else 0."""
+        numbers = {blocker.fault for blocker in blockers}
+        for fault in self._conditions.faults:
+            if {fault.id} == numbers and isinstance(fault.command, model.Disk) and {*fault.nodes} >= {*self._running}:
+                return fault.command.delay_us
+        return 0
+
+    def _is_late_vote(self, turn: Turn) -> bool:
+        """Check whether a turn received a granted vote for a campaign that its node had given up at a timeout."""
+        vote = turn.input.message if isinstance(turn.input, FromPeer) else None
+        if not isinstance(vote, RequestVoteResponse) or not vote.granted:
+            return False
+        role = self._trace.value_before(turn, "role")
+        term = self._trace.int_value(turn.node, "term", turn.step)
+        if vote.pre:
+            return False
+        return role == "precandidate" or (role == "candidate" and vote.term < term)
+
+
+def _list_turns_since(trace: RunTrace, start_us: Micros, step: int) -> list[Turn]:
+    turns = []
+    for turn in reversed(trace.turns_within(0, step)):
+        if turn.at_us < start_us:
+            break
+        turns.append(turn)
+    return turns[::-1]
+
+
+def _weigh_best_candidate(logs: Mapping[NodeId, tuple[int, int]], hindrances: Sequence[Hindrance]) -> float:
+    """Return how far the voter with the best chances is kept from winning. `logs` has each one's last entry."""
+    weights = weigh_places([each for each in hindrances if each.blocker.cause not in _CANDIDATE_ONLY])
+    results = []
+    for node, log in logs.items():
+        clocks = [each for each in hindrances if each.blocker.node == node and each.blocker.cause in _CANDIDATE_ONLY]
+        votes = [0.0]
+        for peer, peer_log in logs.items():
+            if peer != node:
+                votes.append(1.0 if peer_log > log else weights[frozenset((node, peer))] + weights[frozenset((peer,))])
+        weight = weights[frozenset((node,))] + sorted(votes)[majority(len(logs)) - 1]
+        for clock in clocks:
+            if clock.blocker.cause == "slow clock":
+                weight += clock.strength
+            else:
+                weight /= 1 - clock.strength  # a fast clock leaves less time for the votes
+        results.append(weight)
+    return min([1.0, *results])
+
+
+def find_lost_majority(
+    trace: RunTrace, voters: Sequence[NodeId], step: int, at_us: Micros, *, counts_disks: bool
+) -> tuple[Blocker, ...]:
+    """Find the blockers that have left no majority at all for a whole election timeout up to `at_us`, if any.
+
+    They would have deposed any leader, so it does not matter how the last one was lost.
+    """
+    start_us = at_us - ELECTION_TIMEOUT_US
+    conditions = Conditions(trace, start_us, at_us, step)
+    hindrances = conditions.list_losses([(node, peer) for node in voters for peer in voters if peer != node])
+    for node in voters:
+        hindrances += conditions.list_stops(node)
+        hindrances += conditions.list_disk_faults(node, 0) if counts_disks else ()
+    lasting = [each for each in hindrances if each.is_total and each.start_us <= start_us and each.end_us >= at_us]
+    weigh = partial(_weigh_best_candidate, dict.fromkeys(voters, (0, 0)))
+    return find_blockers([Wait(start_us, at_us, lasting, weigh=weigh)]).causes
