@@ -7,15 +7,19 @@ from __future__ import annotations
 
 import msgspec
 
+from cluster.causes.debug_commands import LabCommand
 from cluster.commands import display_command, model
+from cluster.commands.command import BaseCommand
 from cluster.commands.script import parse_script, parse_script_lines
 from cluster.commands.settings import with_bugs
+from cluster.commands.tunable_parameters import find_parameter
 from cluster.commands.tuning import with_tuning
 from cluster.core.gossip.deltas import DELTA_HEAD_BYTES_MAX
 from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.environment import SimEnvironment, mentions_clock_fault
+from cluster.sim.overrides import RunLater, parse_override
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import Setup, StagedSetup, runs_gossip_checks
 from cluster.telemetry.script.schedule import executed_command
@@ -99,19 +103,57 @@ def describe_implied_settings(setup: Setup) -> list[str]:
 
 
 def _describe_gossip_rate(setup: Setup, quoted_lines: dict[str, str]) -> list[str]:
+    """Describe the gossip rate for as long as the user has not chosen it."""
     if setup.gossip_checks:
         return []  # `--gossip` asks for the live rate
+    tuned_at_start, tuned_later = _find_tuned_parameters(setup)
     if runs_gossip_checks(setup):
-        return ["the injected bug turns on --gossip: the live gossip rate, the key workload and longer crashes"]
-    effect = "makes gossip and failure detection ten times as fast as by default (the live rate) for the whole run"
+        rate = "" if "interval" in tuned_at_start | tuned_later else "the live gossip rate, "
+        return [f"the injected bug turns on --gossip: {rate}the key workload and longer crashes"]
+    if "interval" in tuned_at_start:
+        return []
+    # Every parameter but the fanout changes how soon a node is suspected.
+    has_default_detection = tuned_at_start | tuned_later <= {"fanout"}
+    if cause := _find_live_rate_cause(setup, quoted_lines):
+        speed = "ten times as fast as by default (the live rate)"
+        if "interval" in tuned_later:
+            return [f"until the interval is tuned, gossip runs {speed}, because of {cause}"]
+        subject = "gossip and failure detection" if has_default_detection else "gossip"
+        return [f"{cause} makes {subject} {speed} for the whole run"]
+    if not setup.script or uses_live_gossip_rate(setup) or "interval" in tuned_later:
+        return []
+    detection = ", so suspecting a node takes about 4 s" if has_default_detection else ""
+    return [f"gossip runs at a tenth of the live rate{detection}; for the live rate, add --set interval=100ms"]
+
+
+def _find_live_rate_cause(setup: Setup, quoted_lines: dict[str, str]) -> str:
+    """Return the option or the script line that switches the run to the live gossip rate, or ""."""
     if setup.tuning:
-        return [] if "interval" in dict(setup.tuning) else [f"--set {effect}"]
+        return "--set"
     for text, quoted in quoted_lines.items():
         if uses_live_gossip_rate(msgspec.structs.replace(setup, script=(text,), schedule=None)):
-            return [f"{quoted} {effect}"]
-    if not setup.script or uses_live_gossip_rate(setup):
-        return []
-    return [
-        "gossip runs at a tenth of the live rate, so suspecting a node takes about 4 s; "
-        "for the live rate, add --set interval=100ms"
-    ]
+            return quoted
+    return ""
+
+
+def _find_tuned_parameters(setup: Setup) -> tuple[set[str], set[str]]:
+    """Return the names of the parameters that the user sets at the start of the run, and of those set later."""
+    at_start = {name for name, _ in setup.tuning}
+    later: set[str] = set()
+    for at_us, command in parse_script("\n".join(setup.script)):
+        names = later if at_us else at_start
+        names.update(_list_tuned_parameters(executed_command(command)))
+    for override in map(parse_override, setup.overrides):
+        if isinstance(override.action, LabCommand | RunLater):
+            is_at_start = override.before == 1 and isinstance(override.action, LabCommand)
+            names = at_start if is_at_start else later
+            names.update(_list_tuned_parameters(override.action.command))
+    return at_start, later
+
+
+def _list_tuned_parameters(command: BaseCommand) -> list[str]:
+    if isinstance(command, model.Tune):
+        return [name for name, _ in command.changes]
+    if isinstance(command, model.SetSetting) and (parameter := find_parameter(command.setting)):
+        return [parameter.name]
+    return []

@@ -6,6 +6,8 @@ import json
 
 import pytest
 
+from cluster.sim.run_policy import describe_implied_settings
+from cluster.sim.setup import Setup
 from cluster.sweep import seeds
 from tui.cli import run
 from tui.cli.debug import script_debug
@@ -123,6 +125,50 @@ def test_keep_going_does_not_hide_a_violation_or_change_a_passing_run(scripted):
 def test_side_effect_on_the_configuration_is_noted(scripted, script, options, note):
     _, report, _ = scripted("sim", script, *options)
     assert sum(note in each for each in report["notes"]) == 1
+
+
+FASTER = "ten times as fast as by default (the live rate)"
+SLOW = "gossip runs at a tenth of the live rate"
+UNTIL_TUNED = f"until the interval is tuned, gossip runs {FASTER}, because of"
+
+
+@pytest.mark.parametrize("command", ["sim", "debug"])
+def test_line_that_sets_the_gossip_interval_gets_no_note(scripted, command):
+    _, report, err = scripted(command, "at 0 tune interval 1s", "-n", "3")
+    assert (report["notes"], err) == ([], "")
+
+
+@pytest.mark.parametrize(
+    ("fields", "expected"),
+    [
+        ({"script": ("at 0 rumor hi", "at 0 tune fanout 2 interval 2s")}, []),
+        ({"script": ("at 0 every 1s tune interval 2s",)}, []),
+        ({"script": ("at 0 tune interval 2s",), "tuning": (("fanout", "2"),)}, []),
+        ({"script": ("at 1 rumor hi",), "tuning": (("interval", "2s"),)}, []),
+        ({"script": ("at 5 tune interval 2s",)}, [f"{UNTIL_TUNED} 'at 5 tune interval 2s'"]),
+        ({"script": ("at 1 rumor hi", "at 5 tune interval 2s")}, [f"{UNTIL_TUNED} 'at 1 rumor hi'"]),
+        ({"overrides": ("before 9 tune interval 2s",), "tuning": (("fanout", "2"),)}, [f"{UNTIL_TUNED} --set"]),
+        ({"overrides": ("before 1 tune interval 2s",), "tuning": (("fanout", "2"),)}, []),
+        ({"tuning": (("acceptable-pause", "3s"),)}, [f"--set makes gossip {FASTER} for the whole run"]),
+        ({"tuning": (("fanout", "2"),)}, [f"--set makes gossip and failure detection {FASTER} for the whole run"]),
+        ({"script": ("at 1 heal",), "overrides": ("before 9 tune interval 100ms",)}, []),
+        ({"script": ("at 1 heal",), "overrides": ("before 9 set interval_us 100ms",)}, []),
+        (
+            {"script": ("at 1 heal",), "overrides": ("before 9 tune threshold 1",)},
+            [f"{SLOW}; for the live rate, add --set interval=100ms"],
+        ),
+        (
+            {"script": ("at 1 heal",), "overrides": ("before 9 rumor hi",)},
+            [f"{SLOW}, so suspecting a node takes about 4 s; for the live rate, add --set interval=100ms"],
+        ),
+        (
+            {"injected_bugs": ("ignore_local_pause",), "tuning": (("interval", "2s"),)},
+            ["the injected bug turns on --gossip: the key workload and longer crashes"],
+        ),
+    ],
+)
+def test_gossip_rate_note_covers_only_what_the_user_has_not_set(fields, expected):
+    assert describe_implied_settings(Setup(seed=0, **fields)) == expected
 
 
 def test_options_that_do_not_apply_are_named(scripted, capsys):
