@@ -28,6 +28,7 @@ from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.session.live import LiveSession, LostSupervisor
+from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import CommandDone, Event, FreezeChanged, LabClosed, ProcessChanged
 from cluster.telemetry.fold import fold
@@ -346,9 +347,12 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 lambda: all(self.view.nodes[node].process == "down" for node in crashed), _FREEZE_TIMEOUT_S
             )
         await self._freeze()
+        answer = done.answer
+        if done.outcome in (CommandOutcome.NEEDLESS, CommandOutcome.REJECTED):
+            answer = f"no effect: {answer}"
         if not done.ok:
-            raise UsageError(done.answer)
-        return self._build_result(done.answer)
+            raise UsageError(answer)
+        return self._build_result(answer)
 
     async def _undo(self, request: debug_commands.Undo) -> CommandResult:
         """End the newest fault, as the lab command `undo` does."""

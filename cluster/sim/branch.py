@@ -20,6 +20,7 @@ from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import Micros, NodeId
 from cluster.sim.lab_reporter import LabReporter
+from cluster.sim.no_effect import NoEffect
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.run_checker import RunListener
 from cluster.sim.setup import Setup
@@ -103,6 +104,11 @@ class Branch:
         _, _, command = self.setup.overrides[-1].split(" ", 2)
         verb, space, arguments = command.partition(" ")
         return display_command(f"{ALIASES.get(verb, verb)}{space}{arguments}")
+
+    @property
+    def no_effect(self) -> NoEffect | None:
+        """Why the last override in the steps simulated so far had no effect, or None."""
+        return self._stepped_run.no_effect
 
     def at_us(self, step: int) -> Micros:
         """Return the time of a step that has been simulated."""

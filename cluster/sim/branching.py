@@ -1,6 +1,7 @@
 """`BranchingDebugger`: the commands that create, switch and compare branches of any run that can be simulated again.
 
-Invariant: a branch is never modified. A command such as `drop` or `crash` creates a new branch.
+Invariant: a branch is never modified. A command such as `drop` or `crash` creates a new branch. It does so
+even if it has no effect, so that the later commands of a `--do` list find the branches that they name.
 """
 
 from __future__ import annotations
@@ -16,9 +17,16 @@ from cluster.causes import debug_commands
 from cluster.causes.debugger import CommandResult, ReadOnlyDebugger, RunT, WriteFile
 from cluster.core.errors import UsageError
 from cluster.sim.comparison import Comparison
+from cluster.sim.no_effect import NoEffect
 from cluster.sim.overrides import StepAction
 
 BRANCHES_MAX: Final = 12
+
+
+class NoEffectResult(CommandResult, frozen=True, kw_only=True):
+    """The result of a lab command that created a branch but changed nothing. `no_effect` is the reason."""
+
+    no_effect: str
 
 
 class BranchingDebugger(ReadOnlyDebugger[RunT], ABC):
@@ -28,6 +36,7 @@ class BranchingDebugger(ReadOnlyDebugger[RunT], ABC):
         super().__init__(run, write)
         self._branches = {run.name: run}
         self._last_steps: dict[str, int] = {}  # branch name -> the step at which the user left it
+        self._no_effects: dict[str, NoEffect] = {}  # by branch name
 
     @property
     def branches(self) -> Mapping[str, RunT]:
@@ -88,6 +97,19 @@ class BranchingDebugger(ReadOnlyDebugger[RunT], ABC):
         """
         return self._enter_new_branch(self._fork(self._choose_branch_name(), action), detail)
 
+    def _report_no_effect(self, answer: CommandResult, no_effect: NoEffect | None) -> CommandResult:
+        """Add to the answer that announces the current branch why its command had no effect, if it had none."""
+        if no_effect is None:
+            return answer
+        self._no_effects[self.run.name] = no_effect
+        return NoEffectResult(
+            step=answer.step,
+            at_us=answer.at_us,
+            branch=answer.branch,
+            text=(*answer.text, no_effect.describe()),
+            no_effect=no_effect.reason,
+        )
+
     def _choose_branch_name(self) -> str:
         name = next((letter for letter in ascii_lowercase[:BRANCHES_MAX] if letter not in self.branches), "")
         if not name:
@@ -120,6 +142,9 @@ class BranchingDebugger(ReadOnlyDebugger[RunT], ABC):
                 if branch.parent
                 else "original run"
             )
+            no_effect = self._no_effects.get(branch.name)
+            if no_effect is not None and not no_effect.later:
+                origin += " (no effect)"
             listing.append(f"{marker} {branch.name}  {origin}")
         return self._build_result(*listing)
 

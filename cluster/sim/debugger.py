@@ -126,7 +126,8 @@ class Debugger(BranchingDebugger[Branch]):
             raise UsageError(
                 f"{command.verb} cannot start mid-run because this run uses lease reads; put it in a --script file"
             )
-        return self._create_branch(request, command.origin_hint if isinstance(command, model.Rumour) else "")
+        answer = self._create_branch(request, command.origin_hint if isinstance(command, model.Rumour) else "")
+        return self._report_no_effect(answer, self.run.no_effect)
 
     def _fork(self, name: str, action: StepAction) -> Branch:
         override = format_override(Override(self.step + 1, action))

@@ -35,6 +35,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.sim.commands import USER_ISSUER, execute_command
 from cluster.sim.network import Link
+from cluster.sim.no_effect import NoEffect, explain_no_effect
 from cluster.sim.script_clients import SingleOperationClient, to_client_operation
 from cluster.sim.script_parsing import unsupported_reason
 
@@ -140,22 +141,28 @@ def uses_new_actions(lines: Iterable[str]) -> bool:
     return False
 
 
-def _execute_user_command(world: World, command: Command) -> None:
-    """Execute a lab command. A `put` or `get` starts an additional client."""
+def _execute_user_command(world: World, command: Command) -> NoEffect | None:
+    """Execute a lab command, and return why it had no effect, if so. A `put` or `get` starts an additional client."""
     if isinstance(command, model.Put | model.Get):
         # Derive the client number from the step, so that clients started at different steps do not collide.
         SingleOperationClient(
             world, _FIRST_USER_CLIENT_NUMBER + world.steps, to_client_operation(command), lambda reason: None
         ).start_next_operation()
-        return
+        return None
     if isinstance(command, model.SetSetting):
+        no_effect = explain_no_effect(world, command)
         world.tuner.set_at_once(command, USER_ISSUER)
-        return
+        return no_effect
     if why := unsupported_reason(command, world.setup.members):
         raise UsageError(why)
     if isinstance(command, model.Expect | model.Repeat):
         raise UsageError(f"{command.verb} works only in a script: use faultline sim --script")
-    execute_command(world, command)
+    try:
+        no_effect = explain_no_effect(world, command)
+        execute_command(world, command)
+    except UsageError as error:
+        raise UsageError(NoEffect(str(error)).describe()) from error
+    return no_effect
 
 
 def _execute_if_possible(world: World, command: Command) -> None:
@@ -172,11 +179,14 @@ def _reseed(world: World, seed: int) -> None:
     world.end_steering()  # last, so that the timers that it samples again differ between seeds
 
 
-def apply_step_action(world: World, action: OverrideAction) -> None:
-    """Apply an action now. Raise `UsageError` if that is impossible, as for a message that is not in flight."""
+def apply_step_action(world: World, action: OverrideAction) -> NoEffect | None:
+    """Apply an action now. If it is a lab command that had no effect, return the reason.
+
+    Raise `UsageError` if the action is impossible, as for a message that is not in flight.
+    """
     match action:
         case LabCommand(command):
-            _execute_user_command(world, command)
+            return _execute_user_command(world, command)
         case DropFault(fault_id):
             world.fault_injector.edit(fault_id, 0)
         case ResizeFault(fault_id, duration_us):
@@ -189,6 +199,7 @@ def apply_step_action(world: World, action: OverrideAction) -> None:
             world.earliest_recovery_us = max(world.earliest_recovery_us, world.now + duration_us)
         case _:
             _drop_or_delay(world, action)
+    return None
 
 
 def _drop_or_delay(world: World, action: Drop | DelayMessage) -> None:

@@ -19,6 +19,7 @@ from collections.abc import Iterable, Iterator
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
+from cluster.sim.no_effect import NoEffect
 from cluster.sim.overrides import Override, Reseed, apply_step_action, format_override, parse_override
 from cluster.sim.run_checker import RunListener, ViolationFound
 from cluster.sim.run_policy import uses_live_gossip_rate
@@ -41,6 +42,7 @@ class SteppedRun:
 
     Attributes:
         violations: The first violation of each check, with its step. Only `Setup.keep_going` allows more than one.
+        no_effect: Why the override that was applied last had no effect, or None.
     """
 
     def __init__(
@@ -52,6 +54,7 @@ class SteppedRun:
         self._phases = self._run_phases()
         self._steps_to_next_phase = 0  # steps before the next decision
         self.is_recovering = False
+        self.no_effect: NoEffect | None = None
         self._overrides = deque[Override]()
         self.add_overrides(setup.overrides)
         self._advance(0)
@@ -141,7 +144,7 @@ class SteppedRun:
             action = overrides.popleft().action
             if not isinstance(action, Reseed):  # it ends the steering itself
                 world.end_steering()
-            apply_step_action(world, action)
+            self.no_effect = apply_step_action(world, action)
         return overrides[0].before - world.steps - 1 if overrides else STEPS_MAX
 
     def _end_run(self) -> None:

@@ -65,6 +65,67 @@ def test_message_can_be_dropped_only_before_delivery() -> None:
         debugger.execute(f"drop m{won.trigger}")
 
 
+CALM = Setup(seed=4, fault_kinds=())
+NOT_DOWN = "n3 is not down: use 'crash' first, or use 'resume' for a paused node"
+
+
+@pytest.mark.parametrize(
+    ("lines", "expected"),
+    [
+        (["restart n3"], f"no effect: {NOT_DOWN}"),
+        (["pause n3", "restart n3"], f"no effect: {NOT_DOWN}"),
+        (["restart all"], "no effect: no node is down"),
+        (["heal"], "no effect: no active faults"),
+        (["crash n3", "step 5", "crash n3"], "no effect: n3 is already down"),
+        (["crash n3 for 2s", "crash n3 for 1s"], "no effect: n3 is already down"),
+        (["crash n3 for 1s", "crash n3 for 2s"], "no effect yet: n3 is already down; the crash now lasts until 3.0"),
+        (["crash n3 for 1s", "crash n3"], "no effect yet: n3 is already down; the crash now lasts until it is healed"),
+        (["crash n3", "pause n3"], "no effect yet: n3 is already down; the pause applies if a restart comes before"),
+        (["tune fanout 2", "tune fanout 2"], "no effect: fanout is already 2"),
+        (["tune"], "no effect: no setting was given; now detector akka"),
+        (["set pre_vote on"], "no effect: pre_vote is already on"),
+    ],
+)
+def test_command_without_effect_says_why(lines, expected):
+    debugger = debugger_after(CALM, "to 1s", *lines[:-1])
+    _, remark = debugger.execute(lines[-1]).text
+    assert remark.startswith(expected)
+    is_marked = debugger.execute("branches").text[-1].endswith("(no effect)")
+    assert is_marked == expected.startswith("no effect:")
+
+
+def test_transfer_to_the_leader_has_no_effect():
+    debugger = debugger_after(CALM, "to 1s")
+    leader = debugger.run.world_at(debugger.step).leader()
+    assert debugger.execute("transfer leader").no_effect == f"{leader} is already the leader"
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["crash n3", "restart n3"],
+        ["crash n3", "crash n2,n3"],
+        ["crash n3", "heal"],
+        ["heal", "crash n3"],
+        ["transfer n2"],
+        ["tune fanout 2"],
+        ["set pre_vote off"],
+    ],
+)
+def test_command_with_an_effect_only_announces_its_branch(lines):
+    debugger = debugger_after(CALM, "to 1s", *lines[:-1])
+    (announcement,) = debugger.execute(lines[-1]).text
+    assert announcement.endswith(lines[-1])
+
+
+@pytest.mark.parametrize(("line", "reason"), [("resume n3", "n3 is not paused"), ("heal n3", "no fault affects n3")])
+def test_rejected_command_says_why_and_creates_no_branch(line, reason):
+    debugger = debugger_after(CALM, "to 1s")
+    with pytest.raises(UsageError, match=f"^no effect: {reason}$"):
+        debugger.execute(line)
+    assert list(debugger.branches) == ["a"]
+
+
 def test_dropped_vote_creates_a_branch_and_keeps_the_original() -> None:
     won = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", f"drop m{won.trigger}")

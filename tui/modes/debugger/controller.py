@@ -454,6 +454,8 @@ class DebuggerController(Controller):
             self._target.clear_output()
         if destination is not None:
             self._navigator.go_to_destination(destination)
+            if destination.notice:
+                self._navigator.show_notice(destination.notice)
         if self._view.output_lines is not previous_output:
             self._store.dispatch(r.StateChanged(replace(self._state, why_index=0)))
             if focus_output and self._view.command and self._store.ui.screen == "timeline":

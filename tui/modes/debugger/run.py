@@ -227,9 +227,10 @@ class DebugRun(DebugTarget):
             return Destination(answer.step + bool(number), number, entry=entry), {}
         if answer.branch != branch_name:
             next_step = answer.step + isinstance(command, debug_commands.Drop | debug_commands.DelayMessage)
-            return Destination(
-                next_step, getattr(command, "message_id", 0), is_other_branch=True
-            ), CLEARED_OUTPUT_FIELDS
+            # The status line names the new branch. The rest of a lab command's answer says why it had no effect.
+            notice = " ".join(answer.text[1:]) if isinstance(command, debug_commands.LabCommand) else ""
+            message_id = getattr(command, "message_id", 0)
+            return Destination(next_step, message_id, is_other_branch=True, notice=notice), CLEARED_OUTPUT_FIELDS
         text = answer.text[answer.first_ui_line :]
         if answer.first_ui_line and answer.conclusion:
             text = (answer.conclusion, *text)

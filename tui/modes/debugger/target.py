@@ -23,6 +23,7 @@ class Destination(msgspec.Struct, frozen=True):
         message: The ID of the message to select, or 0 for none.
         is_newest_row: Whether to select the last row instead of `step` and `message`.
         entry: The request or response of an application to select, if any.
+        notice: A line to show below the diagram, such as why the command had no effect.
     """
 
     step: int
@@ -30,6 +31,7 @@ class Destination(msgspec.Struct, frozen=True):
     is_newest_row: bool = False
     is_other_branch: bool = False
     entry: Entry | None = None
+    notice: str = ""
 
 
 class DebugTarget(Protocol):

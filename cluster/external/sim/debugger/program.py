@@ -38,6 +38,7 @@ from cluster.external.sim.setup import MessageOverride, ProgramSetup, explain_un
 from cluster.session.recorded_trace import END_OF_TIME_US
 from cluster.sim.branching import BRANCHES_MAX, BranchingDebugger
 from cluster.sim.comparison import Comparison, compare_branches
+from cluster.sim.no_effect import NoEffect
 from cluster.sim.overrides import StepAction
 from cluster.sim.schedule import format_timed_command
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -56,6 +57,7 @@ class ProgramBranch(ObservedRun):
     def __init__(self, launcher: Launcher, setup: ProgramSetup) -> None:
         self.recorded: list[Event | HistoryLine] = []
         self.outputs: list[Output] = []
+        self.no_effect: NoEffect | None = None  # of the lab command that created the branch
         self.outcome = run_program(launcher, setup, record_into(self.recorded), self.outputs)
         opened, *events = self.recorded
         assert isinstance(opened, LabOpened), "a run begins with this event"
@@ -141,7 +143,9 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch], RequestDebugger[ProgramB
         branch = ProgramBranch(self._launcher, replace(setup, script=script, overrides=overrides))
         result = next(each.overall for each in branch.outcome.script_results if each.line.number == len(script))
         if result.outcome is CommandOutcome.REJECTED:
-            raise UsageError(result.detail)
+            raise UsageError(NoEffect(result.detail).describe())
+        if result.outcome is CommandOutcome.NEEDLESS:
+            branch.no_effect = NoEffect(result.detail)
         branch.branch_command = branch.trace.protocols.name_servers(display_command(command.canonical()))
         branch.fork_step = self.step
         return branch
@@ -216,7 +220,8 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch], RequestDebugger[ProgramB
     def _apply_command(self, request: debug_commands.LabCommand) -> CommandResult:
         if isinstance(request.command, model.Expect | model.Repeat):
             raise UsageError(f"{request.command.verb} works only in a script: use faultline sim --script")
-        return self._create_branch(request)
+        answer = self._create_branch(request)
+        return self._report_no_effect(answer, self.run.no_effect)
 
     def _compare_with(self, base: ProgramBranch) -> Comparison:
         return compare_branches(base, self.run, _describe_final_state)

@@ -171,6 +171,16 @@ def test_gossip_rate_note_covers_only_what_the_user_has_not_set(fields, expected
     assert describe_implied_settings(Setup(seed=0, **fields)) == expected
 
 
+def test_command_without_effect_keeps_its_branch_and_exit_code(capsys):
+    commands = ["to 500", "restart n3", "compare", "undo", "crash n3", "branch b"]
+    assert run(["debug", "4", "--calm", "--json", *(f"--do={command}" for command in commands)]) == 0
+    answers = json.loads(capsys.readouterr().out)["answers"]
+    assert [answer["future"] for answer in answers] == ["a", "b", "b", "a", "c", "b"]
+    assert answers[1]["no_effect"].startswith("n3 is not down")
+    assert "\nno effect: n3 is not down" in answers[1]["text"]
+    assert "no_effect" not in answers[4]
+
+
 def test_options_that_do_not_apply_are_named(scripted, capsys):
     assert "--for: ignored" in scripted("debug", "at 1 put a b", "--for", "1s")[2]
     _, report, _ = scripted("sim", REJOIN, "--break", "pre_vote")

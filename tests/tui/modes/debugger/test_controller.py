@@ -173,6 +173,13 @@ def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None
     assert driver.notices[-1] == "nothing to undo: this is the original run"
 
 
+def test_command_without_effect_shows_a_notice(driver: Driver) -> None:
+    driver.press("colon")
+    driver.type("restart all")
+    assert driver.notices == ["no effect: no node is down"]
+    assert driver.store.mode_view(DebugView).current_name == "b"
+
+
 def test_fold_expands_and_collapses_in_place(driver: Driver) -> None:
     driver.press("end")
     assert driver.row.kind == FOLD

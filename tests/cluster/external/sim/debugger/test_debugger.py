@@ -92,6 +92,13 @@ def test_step_shows_only_the_stderr_of_its_turn(debugger):
     assert [line.split() for line in lines if "stderr" in line] == [[first.sent.receiver, "stderr", "stored", "0"]]
 
 
+def test_command_without_effect_says_why(debugger):
+    answer = debugger.execute("heal")
+    assert (answer.branch, answer.text[1:]) == ("b", ("no effect: no active faults",))
+    with pytest.raises(UsageError, match="no effect: n1 is not down"):
+        debugger.execute("restart n1")
+
+
 def test_dropped_message_is_lost_only_in_its_branch(debugger):
     original = debugger.run
     number = forwards(debugger)[0].sent.number
