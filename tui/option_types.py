@@ -135,6 +135,13 @@ keep_going_option = click.option(
     help="Continue a simulated run after a violation, so that a script runs to its end. The run still fails.",
 )
 
+log_test_option = click.option(
+    "--test",
+    default="",
+    metavar="NAME|LINE",
+    help="In the log of a Raft, show the test with this name, or at this line.  [default: the first that went wrong]",
+)
+
 
 def list_given_options(ctx: click.Context, allowed: Container[str]) -> list[str]:
     """Return the options on the command line, such as "--nodes", except those whose parameter name is `allowed`."""

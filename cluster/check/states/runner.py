@@ -28,6 +28,7 @@ from cluster.core.types import Micros
 NAME_CHARS_MAX: Final = 80
 _MESSAGE_CHARS_MAX: Final = 200
 _CASES_MAX: Final = 10_000  # the failure of an older subtest still counts, but loses its message
+FAILURES_MAX: Final = 100  # further failed tests are only counted
 
 # What CI services and Docker put before each line: `job<tab>step<tab>`, a time, `[name]`, `name |` or `#12`.
 _PREFIX: Final = r"\ufeff?(?:(?:[^\t]+\t[^\t]+\t)?\d[\d:.,/TZ+-]+ |\[[^\]]*\] |[\w.-]+ +\| |#\d+ ){0,4}"
@@ -49,6 +50,7 @@ _OTHER_RUNNER_FAILURE: Final = re.compile(
 )
 # A test can also print these about another process, so a later pass overrules them.
 _CRASH: Final = re.compile(rf"{_PREFIX}((?:panic|fatal error): .+|(?:\^C)?signal: [a-z ()]+$)")
+_HANG: Final = re.compile(r"panic: test timed out|(?:\^C)?signal: (?:interrupt|killed|terminated)")
 _EXIT: Final = re.compile(rf"{_PREFIX}(?:exit status [1-9]\d*|FAIL)$")
 _PASS: Final = re.compile(rf"{_PREFIX}PASS$")
 _TEXT: Final = re.compile(rf"{_PREFIX}(.*)")
@@ -64,6 +66,7 @@ class Case:
         failure: The case itself if it has failed, or its first failed subtest.
         message: The last text that it logged, or the last words of its process.
         is_message_unsure: Whether another text may be the reason of its failure. Go prints errors and logs alike.
+        is_aborted: Whether it failed by a panic, a data race or an exit, rather than by an assertion or a hang.
     """
 
     name: str
@@ -76,6 +79,7 @@ class Case:
     failure: Case | None = None
     message: str = ""
     is_message_unsure: bool = False
+    is_aborted: bool = False
     duration_s: float = 0
 
     def list_lineage(self) -> Iterator[Case]:
@@ -115,7 +119,7 @@ class RunnerOutput:
         self.process_count = 0
         self.failed_count = 0
         self.first_unfinished: Case | None = None
-        self._first_failed: Case | None = None
+        self._failed: list[Case] = []
         self._cases: dict[str, Case] = {}  # by name
         self._running: list[Case] = []  # without the paused ones
         self._has_process_failed = False
@@ -124,7 +128,11 @@ class RunnerOutput:
 
     @property
     def first_failure(self) -> Case | None:
-        return self._first_failed and self._first_failed.failure
+        return self._failed[0].failure if self._failed else None
+
+    def list_failures(self) -> list[Case]:
+        """List the first of the cases that `failed_count` counts."""
+        return [case for case in self._failed if case.failure is case]
 
     def list_running(self) -> list[Case]:
         """Return the running cases that are not waiting for a subtest. Several mean parallel tests."""
@@ -259,6 +267,7 @@ class RunnerOutput:
         elif failure := _CERTAIN_FAILURE.search(line):
             if self.current.failure:  # Go prints a test's result before its panic
                 self.current.failure.message = failure[0][:_MESSAGE_CHARS_MAX]
+                self.current.failure.is_aborted = not _HANG.match(failure[0])
             self._last_words = failure[0]
             self._fail_running(failure[0], at_us)
         elif not self._running and (summary := _OTHER_RUNNER_FAILURE.match(line)):
@@ -294,6 +303,7 @@ class RunnerOutput:
         if not case.failure:
             case.message = message[:_MESSAGE_CHARS_MAX]
             case.is_message_unsure = message == self._read_last_line()
+            case.is_aborted = not _HANG.match(message)
         self._fail(case)
 
     def _fail(self, case: Case) -> None:
@@ -301,7 +311,8 @@ class RunnerOutput:
         if case.failure:
             return
         self.failed_count += 1
-        self._first_failed = self._first_failed or case
+        if len(self._failed) < FAILURES_MAX:
+            self._failed.append(case)
         ancestors = list(case.list_lineage())
         for each in ancestors:
             if each.failure is each:  # this subtest is the reason

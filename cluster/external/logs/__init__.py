@@ -2,7 +2,7 @@
 
 `files` recognizes a log, `framing` restores the lines that were printed, and `reading` passes them to the checks.
 `checking` builds the report, and each test's `journal` keeps what its story needs. `mistakes` looks for wrong reports,
-and `debugging` turns one test into a run for the debugger.
+`liveness` explains a failure without a violation, and `debugging` turns one test into a run for the debugger.
 
 The checks use a line's number as its time, so a violation cites lines.
 """

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Any, Final, NamedTuple
 
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.check.invariants.election_safety import ElectionSafety
@@ -14,8 +14,9 @@ from cluster.check.states.groups import Group, Reading, Tally
 from cluster.check.states.lines import quotes_update
 from cluster.check.states.members import Ignored
 from cluster.check.states.raft import LOG_CHECKS
-from cluster.check.states.runner import Case
+from cluster.check.states.runner import FAILURES_MAX, Case
 from cluster.core.errors import UsageError
+from cluster.core.types import Micros
 from cluster.external.logs.files import INSTRUCTIONS
 from cluster.external.logs.journal import Journal
 from cluster.external.logs.mistakes import Mistake
@@ -24,8 +25,20 @@ from cluster.telemetry.verdict import Verdict
 from cluster.text.phrases import format_count
 
 _OTHER_VIOLATIONS_MAX: Final = 5
+_LINE_DIGITS_MAX: Final = 18  # `int` rejects a very long number
 # Go prints the results of subtests after the last of them. An older one's failure is still reported, without its story.
 _WAITING_TESTS_MAX: Final = 100
+
+
+class FailedTest(NamedTuple):
+    """`line` selects the test. `summary` is "" and `liveness` None if no state line is known to belong to it."""
+
+    name: str
+    line: int
+    case: Case
+    summary: str = ""
+    liveness: dict[str, Any] | None = None
+    has_violation: bool = False
 
 
 @dataclass
@@ -33,15 +46,19 @@ class LogReport:
     """The results of all tests. Each node's state line counts in either `state_line_count` or `ignored`.
 
     Attributes:
-        shown: The first test with a violation, or else the first that failed or lost state, or else the last. It is
-            None if no test could be checked.
+        selector: The name of the test to show, or the number of one of its lines, or "" for any test.
+        shown: Of the selected tests, the first with a violation, or else the first that failed or lost state, or else
+            the last. It is None if no such test could be checked.
+        failures: The first failed tests. Of a test with several clusters, each has the last.
         first_failure: The first failed test, which may have no state lines.
         warnings, warning_counts: The first text of each code, and the number of its lines.
-        other_violations: The place and the story of each of the next violated tests after `shown`.
+        other_violations: The place and the story of the first violated tests other than `shown`.
         first_loss, loss_count: The restarts that lost state.
     """
 
+    selector: str = ""
     shown: Journal | None = None
+    failures: dict[Case, FailedTest] = field(default_factory=dict)
     state_line_count: int = 0
     ignored: Counter[Ignored] = field(default_factory=Counter)
     test_count: int = 0
@@ -93,7 +110,8 @@ class LogReport:
         self._first_mistake = self._first_mistake or _name_mistake(test)
         self._shift = self._shift or test.group.advice.find_shift()
         self._has_committed_whole_log |= test.group.advice.has_committed_whole_log
-        if self.shown is None or _rank(test) > _rank(self.shown) or not _rank(self.shown):
+        self._add_failure(test)
+        if _is_selected(test, self.selector) and _should_replace(self.shown, test):
             self.shown = test
         elif test.story and len(self.other_violations) < _OTHER_VIOLATIONS_MAX:
             self.other_violations.append((f"{test.test or 'a test'}, from line {test.first_line}", test.story))
@@ -106,6 +124,29 @@ class LogReport:
             change, restart = test.describe_loss().lines
             self.first_loss = f"at {change.time}, {change.text}; at {restart.time}, {restart.text}"
         self.loss_count += len(test.losses)
+
+    def _add_failure(self, test: Journal) -> None:
+        case = test.failure
+        if case is None:
+            return
+        earlier = self.failures.get(case)
+        has_room = earlier is not None or len(self.failures) < FAILURES_MAX
+        if has_room and not (earlier and earlier.has_violation):
+            self.failures[case] = FailedTest(
+                name=test.name,
+                line=test.first_line,
+                case=case,
+                summary=test.story.headline if test.story else test.name_nodes(test.word_failure().summary),
+                liveness=test.document_stall(),
+                has_violation=bool(test.violations),
+            )
+
+    def list_failures(self) -> list[FailedTest]:
+        return sorted(self.failures.values(), key=lambda failure: failure.line)[:FAILURES_MAX]
+
+    def list_other_failures(self) -> list[FailedTest]:
+        shown = self.shown and self.shown.failure
+        return [failure for failure in self.list_failures() if failure.case is not shown]
 
     def list_warnings(self) -> list[str]:
         # Not a violation: a test can copy a node's disk just before the node's last step.
@@ -140,6 +181,22 @@ class LogReport:
         return Verdict.PASS, f"no invariant was violated{caveat}"
 
 
+def _is_selected(test: Journal, selector: str) -> bool:
+    if selector.isascii() and selector.isdigit() and len(selector) <= _LINE_DIGITS_MAX:
+        return test.first_line <= int(selector) <= test.last_line
+    names = (case.name for case in test.group.cluster.owner.list_lineage())
+    return selector in ("", test.name, test.test, *names)
+
+
+def _should_replace(shown: Journal | None, test: Journal) -> bool:
+    if shown is None or not _rank(shown):
+        return True
+    # A test that starts several clusters has failed with the last.
+    if test.failure and test.failure is shown.failure and not shown.violations:
+        return True
+    return _rank(test) > _rank(shown)
+
+
 def _rank(test: Journal) -> int:
     if test.violations:
         return 3
@@ -153,9 +210,9 @@ def _name_mistake(test: Journal) -> Mistake | None:
     return mistake and mistake._replace(evidence=test.name_nodes(mistake.evidence))
 
 
-def check_log(name: str, lines: Iterable[str]) -> LogReport:
-    """Raise `UsageError` if no state line names its node."""
-    report = LogReport()
+def check_log(name: str, lines: Iterable[str], selector: str = "") -> LogReport:
+    """Check all tests. Raise `UsageError` if no state line names its node, or if `selector` matches no test."""
+    report = LogReport(selector)
     reader = LogReader(lines)
     journals: dict[Group, Journal] = {}  # the tests that are not in the report yet
     for line in reader:
@@ -165,11 +222,16 @@ def check_log(name: str, lines: Iterable[str]) -> LogReport:
     for runner in reader.runners:
         report.failed_count += runner.failed_count
         report.first_failure = report.first_failure or runner.first_failure
+        for failed in runner.list_failures():
+            report.failures.setdefault(failed, FailedTest(failed.name, failed.start_us, failed))
         if case := runner.first_unfinished:
             report.checks.notes.append(f"{case.name}, from line {case.start_us}, has no result; the log may be cut off")
     if not report.test_count and not report.doubt:
         problem = next(iter(report.warnings.values()), "no node reports its state")
         raise UsageError(f"{name}: {problem}; {INSTRUCTIONS}")
+    if selector and report.shown is None:
+        problem = f"no test with checked state lines has the name or the line {selector!r}"
+        raise UsageError(f"{name}: {problem}; without --test, `faultline check` lists the failed tests")
     return report
 
 
@@ -185,8 +247,14 @@ def _add_line(report: LogReport, journals: dict[Group, Journal], line: LogLine) 
         return
     if line.group not in journals:
         _add_finished_tests(report, journals)
-        journals[line.group] = Journal(line.group, line.package)
+        journals[line.group] = Journal(line.group, line.package, _find_elapsed_us(journals, line.group))
     journals[line.group].add_reading(line, line.reading)
+
+
+def _find_elapsed_us(journals: dict[Group, Journal], group: Group) -> Micros:
+    """Return how long the test that starts `group` has run with its earlier clusters."""
+    earlier = (test for test in journals.values() if test.group.cluster.owner is group.cluster.owner)
+    return max((test.elapsed_us for test in earlier), default=0)
 
 
 def _add_finished_tests(report: LogReport, journals: dict[Group, Journal]) -> None:

@@ -10,6 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from cluster.causes.debugger import CommandResult, NotReached, ReadOnlyDebugger
 from cluster.causes.own.failure_story.model import FailureStory
 from cluster.causes.own.run import ObservedRun
 from cluster.check.states.fields import ProgramState
@@ -37,12 +38,13 @@ _LOGGER_TIME: Final = re.compile(
 class LogRun(ObservedRun):
     """The test that `faultline check` shows. Each line has its own time. `notice` says what is doubtful or omitted."""
 
-    def __init__(self, source: Input) -> None:
-        report = check_log(source.name, source.read_lines())
+    def __init__(self, source: Input, selector: str = "") -> None:
+        report = check_log(source.name, source.read_lines(), selector)
         doubt = report.doubt.describe() if report.doubt else ""
         if report.shown is None:
             raise UsageError(f"{source.name}: {doubt}")
         test = self.test = report.shown
+        self.other_failures = report.list_other_failures()
         super().__init__(_build_opening(test), over=True)
         last = (
             min(test.last_line, test.violations[0].at_us + _LINES_AFTER_VIOLATION)
@@ -129,6 +131,16 @@ class LogRun(ObservedRun):
         at_us = self._find_time(proof.at_us)
         self.add_event(replace(proof, at_us=at_us, facts=facts))
         self.add_event(CheckStatusChanged(at_us, proof.check_name, "violated", proof.evidence, 1))
+
+
+class LogDebugger(ReadOnlyDebugger[LogRun]):
+    """Answers a question about the violation with the explanation of the failed test, if there is no violation."""
+
+    def go_to_violation(self) -> CommandResult:
+        test = self.run.test
+        if test.failure and not test.violations:
+            raise NotReached(f"no invariant is violated, but the test failed. {test.describe().headline}")
+        return super().go_to_violation()
 
 
 def _build_opening(test: Journal) -> LabOpened:

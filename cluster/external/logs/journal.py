@@ -8,24 +8,26 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Sequence
 from itertools import chain
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
 from cluster.causes.own.failure_story.model import FailureStory, LineKind, StoryLine
 from cluster.causes.own.failure_story.proofs import describe_states
 from cluster.check.invariants.leader_completeness import LeaderCompleteness
-from cluster.check.invariants.monitor import forget_oldest
 from cluster.check.invariants.monotonic_commit import MonotonicCommit
 from cluster.check.invariants.monotonic_term import MonotonicTerm
 from cluster.check.states.groups import Group, Reading
-from cluster.check.states.log import ENTRIES_MAX
 from cluster.check.states.members import INSTANCE_FIELD, TEST_FIELD
 from cluster.check.states.quorums import ElectionRestriction
 from cluster.check.states.runner import Case
 from cluster.check.states.step import RaftState, Step
 from cluster.check.violation import Violation
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.logs.liveness.history import History
+from cluster.external.logs.liveness.model import LAST_PERIOD_US, Ending, Finding
+from cluster.external.logs.liveness.search import find_stall
+from cluster.external.logs.liveness.wording import Wording, format_seconds, word_finding, word_unexplained
 from cluster.external.logs.mistakes import MistakeFinder
 from cluster.external.logs.reading import LogLine
 from cluster.external.states.node_states import build_violation_event
@@ -36,7 +38,6 @@ from cluster.text.plaintext import mask_controls
 _LINES_KEPT_MAX: Final = 100_000
 _EVENTS_KEPT_MAX: Final = 1_000
 _SHOWN_MAX: Final = 3  # of elections, and of restarts, so that a story fits on a screen
-_LAST_PERIOD_US: Final[Micros] = 10 * SECOND  # 6.5840's tester waits this long for an agreement
 _MARK_RESTARTS: Final = f'If the node restarted there, report "{INSTANCE_FIELD}" (in Go, Instance).'
 _MARK_TESTS: Final = f'If a new test began there, name each cluster in "{TEST_FIELD}", or give `go test` the option -v.'
 _MARK_CLUSTERS: Final = f'If a new cluster began there, give each a name of its own in "{TEST_FIELD}".'
@@ -59,7 +60,9 @@ class Journal:
         lacks_start: Whether the test has no title, and its first state is already past the first election.
     """
 
-    def __init__(self, group: Group, package: str) -> None:
+    def __init__(self, group: Group, package: str, earlier_us: Micros = 0) -> None:
+        """`earlier_us` is how long the same test has already run with other clusters."""
+        self._earlier_us = earlier_us
         self.group = group
         self.first_line = self.last_line = group.cluster.start_us
         self.package = package
@@ -72,7 +75,7 @@ class Journal:
         self._states: dict[NodeId, RaftState] = {}  # without the changes of a killed instance
         self._kills: dict[NodeId, StoryLine] = {}
         self._restarts: dict[NodeId, StoryLine] = {}
-        self._append_lines: dict[NodeId, dict[int, int]] = {}  # by index
+        self._history = History()
         self._elections = deque[StoryLine](maxlen=_EVENTS_KEPT_MAX)
         self._last_commit: StoryLine | None = None
         self._highest_commit = 0
@@ -95,11 +98,24 @@ class Journal:
         return self.group.cluster.test
 
     @property
+    def name(self) -> str:
+        """The name of the test, or of its failed subtest if that used the parent's nodes."""
+        if self.failure and self.failure.name and not self.group.cluster.label:
+            return self.failure.name
+        return self.test
+
+    @property
+    def elapsed_us(self) -> Micros:
+        """The time from the test's first cluster to this one's last state line."""
+        return self._earlier_us + self._last_us - (self._start_us or 0)
+
+    @property
     def _end_us(self) -> Micros:
         if self._start_us is None or self.failure is None:
             return self._last_us
         # A stalled cluster prints no state, so only the test's duration shows how long it has waited.
-        return max(self._last_us, self._start_us + int(self.group.cluster.owner.duration_s * SECOND))
+        duration_us = round(self.group.cluster.owner.duration_s * SECOND) - self._earlier_us
+        return max(self._last_us, self._start_us + duration_us)
 
     def add_reading(self, line: LogLine, reading: Reading) -> None:
         number = self.last_line = line.number
@@ -133,10 +149,7 @@ class Journal:
 
     def _add_step(self, step: Step) -> None:
         state = self._states[step.after.node] = step.after
-        append_lines = self._append_lines.setdefault(state.node, {})
-        if not step.before_restart:
-            append_lines.update(dict.fromkeys(step.added, state.at_us))
-            forget_oldest(append_lines, ENTRIES_MAX)
+        self._history.add_step(step)
         if state.led_term not in (None, step.before.led_term):
             self._elections.append(_describe(state, format_election(state.term), "role"))
             if (state.node, state.term) == self._wrong_vote:
@@ -152,7 +165,7 @@ class Journal:
         old = self._states.get(new.node, new)
         known = old.known & new.known
         if "log" in known and (lost := old.log.find_deleted(new.log)):
-            append_lines = self._append_lines.get(new.node, {})
+            append_lines = self._history.nodes[new.node].append_lines
             number = append_lines.get(lost[0], old.at_us)
             # A violation can cite any of the lost entries, so this line accounts for all of them.
             later = [index for index in lost if append_lines.get(index, number) != number]
@@ -236,40 +249,108 @@ class Journal:
 
     def describe(self) -> FailureStory:
         """Return the story that says most about the test."""
-        return self.story or (self.describe_loss() if self.losses and not self.failure else self.describe_end())
+        if self.story:
+            return self.story
+        if self.failure:
+            return self.describe_failure()
+        return self.describe_loss() if self.losses else self.describe_end()
 
     def describe_loss(self) -> FailureStory:
         return self._display(FailureStory("", _LOST_STATE, self.losses[0]))
 
+    def find_stall(self) -> Finding | None:
+        """Return the lack of progress that can explain the test's failure, unless something else explains it."""
+        if self.failure is None or self.failure.is_aborted or self.violations:
+            return None
+        return find_stall(self._history, self._build_ending())
+
+    def word_failure(self) -> Wording:
+        """Explain a failure without a violation, or say that the lines do not. The texts have the nodes' IDs."""
+        assert self.failure is not None
+        if finding := self.find_stall():
+            return word_finding(finding)
+        return word_unexplained(self._summarize_end(self._build_ending()), is_aborted=self.failure.is_aborted)
+
+    def describe_failure(self) -> FailureStory:
+        wording = self.word_failure()
+        lines = self._list_end_lines(self._build_ending())
+        finding = self.find_stall()
+        if finding and finding.evidence:
+            ballot = finding.evidence
+            lines = (StoryLine(ballot.line, "state", (ballot.node,), f"{ballot.node} {wording.evidence}"), *lines)
+        story = FailureStory("", wording.headline, lines, self.name_nodes(wording.advice))
+        return self._display(story, has_places=False)
+
+    def document_stall(self) -> dict[str, Any] | None:
+        """Return the `liveness` field of a JSON report."""
+        finding = self.find_stall()
+        if finding is None:
+            return None
+        names = self.group.names
+        wording = word_finding(finding)
+        return {
+            "kind": finding.kind.value,
+            "nodes": [names[node] for node in finding.nodes],
+            "leader": finding.leader and names[finding.leader.node],
+            "outdated_leaders": [names[state.node] for state in finding.outdated_leaders],
+            "terms_without_winner": [finding.terms[0], finding.terms[-1]] if finding.terms else None,
+            "entry": finding.entry or None,
+            "duration_us": finding.duration_us,
+            "summary": self.name_nodes(wording.headline),
+            "advice": self.name_nodes(wording.advice),
+        }
+
     def describe_end(self) -> FailureStory:
         """Say who led and what was committed at the end of the test, and show each node's last state."""
-        has_times = self._start_us is not None
+        ending = self._build_ending()
+        story = FailureStory("", self._summarize_end(ending), self._list_end_lines(ending))
+        return self._display(story, has_places=False)
+
+    def _build_ending(self) -> Ending:
         # A test ends by killing all nodes, which says nothing about its failure.
-        kills = {node: line for node, line in self._kills.items() if self._find_age_us(line) > SECOND}
-        states = [state for node, state in self._states.items() if node not in kills]
-        leaders = [state for state in states if state.led_term is not None]
-        leader = max(leaders, key=lambda state: state.term, default=None)
+        kills = {node: line.at_us for node, line in self._kills.items() if self._find_age_us(line.at_us) > SECOND}
+        return Ending(self._states, kills, has_times=self._start_us is not None, find_age_us=self._find_age_us)
+
+    def _list_recent_elections(self, ending: Ending) -> list[StoryLine]:
+        if not ending.has_times:
+            return []
+        return [line for line in self._elections if self._find_age_us(line.at_us) < LAST_PERIOD_US]
+
+    def _summarize_end(self, ending: Ending) -> str:
+        leader = ending.leaders[-1] if ending.leaders else None
         parts = [f"At its end, {leader.node} led term {leader.term}" if leader else "At its end, no node led"]
-        ages_us = list(map(self._find_age_us, self._elections)) if has_times else []
-        if (count := sum(age_us < _LAST_PERIOD_US for age_us in ages_us)) > 1:
-            parts[0] += f", after {count} successful elections in {_format_seconds(ages_us[-count])}"
-        elif leader and ages_us and self._elections[-1].nodes == (leader.node,):
-            parts[0] += f", and had for {_format_seconds(ages_us[-1])}"
+        recent = self._list_recent_elections(ending)
+        if leader and ending.is_outdated(leader):
+            parts[0] = "At its end, no node led the latest term"
+        elif len(recent) > 1:
+            parts[0] += f", after {len(recent)} successful elections in {self._format_age(recent[0])}"
+        elif leader and ending.has_times and self._elections and self._elections[-1].nodes == (leader.node,):
+            parts[0] += f", and had for {self._format_age(self._elections[-1])}"
         if self._last_commit:
-            age = f", {_format_seconds(self._find_age_us(self._last_commit))} before the end" if has_times else ""
+            age = f", {self._format_age(self._last_commit)} before the end" if ending.has_times else ""
             parts.append(f"The last commit was entry {self._highest_commit}{age}")
         elif any("commit" in state.known for state in self._states.values()):
             parts.append("Nothing was committed")
-        lines = [
-            *list(self._elections)[-min(_SHOWN_MAX, count or 1) :],
-            *filter(None, [self._last_commit]),
-            *kills.values(),
-        ]
-        lines += [_describe(state, f"ends as {_summarize(state)}") for state in states]
-        return self._display(FailureStory("", f"{'. '.join(parts)}.", tuple(lines)), has_places=False)
+        return f"{'. '.join(parts)}."
 
-    def _find_age_us(self, line: StoryLine) -> Micros:
-        return self._end_us - (self._origins.get(line.at_us, ("", None))[1] or 0)
+    def _list_end_lines(self, ending: Ending) -> tuple[StoryLine, ...]:
+        election_count = min(_SHOWN_MAX, len(self._list_recent_elections(ending)) or 1)
+        return (
+            *list(self._elections)[-election_count:],
+            *filter(None, [self._last_commit]),
+            *(self._kills[node] for node in ending.kill_lines),
+            *(_describe(state, f"ends as {_summarize(state)}") for state in ending.running),
+        )
+
+    def _format_age(self, line: StoryLine) -> str:
+        return format_seconds(self._find_age_us(line.at_us))
+
+    def _find_age_us(self, number: int) -> Micros:
+        if self._start_us is None:
+            return 0
+        # A forgotten line is at least as old as the oldest that is kept.
+        _, at_us = self._origins.get(number) or next(iter(self._origins.values()))
+        return self._end_us - (self._start_us if at_us is None else at_us)
 
     def _display(self, story: FailureStory, *, has_places: bool = True) -> FailureStory:
         """Sort the lines, and add the nodes' names, the line numbers, and the places in the user's code."""
@@ -291,10 +372,6 @@ class Journal:
 
 def _describe(state: RaftState, predicate: str, kind: LineKind = "state") -> StoryLine:
     return StoryLine(state.at_us, kind, (state.node,), f"{state.node} {predicate}")
-
-
-def _format_seconds(duration_us: Micros) -> str:
-    return f"{duration_us / SECOND:.1f} s"
 
 
 def _summarize(state: RaftState) -> str:

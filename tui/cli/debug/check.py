@@ -38,6 +38,7 @@ from cluster.text.input_limits import MIB
 from cluster.text.plaintext import mask_controls
 from tui.cli.debug.check_progress import ProgressPrinter
 from tui.cli.exits import print_error
+from tui.option_types import log_test_option
 
 _EXIT_CODES_WORST_FIRST = (ExitCode.VIOLATION, ExitCode.USAGE, ExitCode.UNKNOWN, ExitCode.PASS)
 
@@ -167,6 +168,7 @@ class _Checked(NamedTuple):
     help="Initial value of every key, such as 0, '\"text\"' or nil.  [default: unknown]",
 )
 @click.option("--strict", is_flag=True, help="Treat warnings as failures: the verdict is then invalid.")
+@log_test_option
 @click.option(
     "--json",
     "as_json",
@@ -183,6 +185,7 @@ def command(
     workload: str | None = None,
     consistency_models: str | None = None,
     strict: bool = False,
+    test: str = "",
 ) -> int:
     """Check client histories, or the log of a Raft's tests.
 
@@ -199,8 +202,10 @@ def command(
         strict,
     )
     width = shutil.get_terminal_size().columns if sys.stdout.isatty() else DEFAULT_WIDTH
+    if test and len(histories) > 1:
+        raise UsageError("--test selects a test of one log, so pass only one file")
     if len(histories) == 1:
-        checked = _check_and_print(histories[0], options, width, as_json=as_json, is_one_of_several=False)
+        checked = _check_and_print(histories[0], options, width, as_json=as_json, is_one_of_several=False, test=test)
         if as_json:
             print(msgspec.json.encode(checked.document).decode())
         return int(checked.code)
@@ -229,7 +234,7 @@ def _check_one_of_several(history: str, options: CheckOptions, width: int, as_js
 
 
 def _check_and_print(
-    history: str, options: CheckOptions, width: int, *, as_json: bool, is_one_of_several: bool
+    history: str, options: CheckOptions, width: int, *, as_json: bool, is_one_of_several: bool, test: str = ""
 ) -> _Checked:
     """Check one history or log. Raise `UsageError` for malformed input.
 
@@ -237,9 +242,13 @@ def _check_and_print(
     """
     check = partial(_check_history, history, options, width, as_json=as_json, is_one_of_several=is_one_of_several)
     if options._replace(strict=False) != CheckOptions() or os.path.isdir(history):  # these apply only to a history
+        if test:
+            raise UsageError("--test needs a log, and cannot be combined with a directory or the options of a history")
         return check(None)
     with open_input(history) as source:
         is_log = source.has_state_lines
+        if test and not is_log:
+            raise UsageError(f"{source.name}: --test needs a log, but there are no state lines; {INSTRUCTIONS}")
         history_error = None
         try:
             if not is_log or source.may_be_history:  # Maelstrom's jepsen.log can have the nodes' state lines too
@@ -256,7 +265,9 @@ def _check_and_print(
                 history_error = error
         from tui.cli.debug.check_log import check_and_print_log  # slow to import
 
-        verdict, document = check_and_print_log(source, history_error, is_strict=options.strict, as_json=as_json)
+        verdict, document = check_and_print_log(
+            source, history_error, is_strict=options.strict, as_json=as_json, selector=test
+        )
         return _Checked(verdict.exit_code, verdict.history_word, document)
 
 

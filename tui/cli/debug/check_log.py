@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from typing import Any
 
@@ -9,7 +10,7 @@ from cluster.causes.own.failure_story.model import FailureStory
 from cluster.check.states.members import Ignored
 from cluster.check.states.runner import Case
 from cluster.core.errors import UsageError
-from cluster.external.logs.checking import LogReport, check_log
+from cluster.external.logs.checking import FailedTest, LogReport, check_log
 from cluster.external.logs.files import Input
 from cluster.external.logs.journal import Journal
 from cluster.runtime.standard_streams import TerminalText
@@ -35,7 +36,7 @@ _REASONS = {
 
 
 def check_and_print_log(
-    source: Input, history_error: UsageError | None, *, is_strict: bool, as_json: bool
+    source: Input, history_error: UsageError | None, *, is_strict: bool, as_json: bool, selector: str = ""
 ) -> tuple[Verdict, dict[str, Any]]:
     """Return the verdict. With `as_json`, also return the report; otherwise, print it.
 
@@ -44,7 +45,7 @@ def check_and_print_log(
     """
     progress = ProgressPrinter(source.name)
     try:
-        report = check_log(source.name, progress.track_lines(source.read_lines()))
+        report = check_log(source.name, progress.track_lines(source.read_lines()), selector)
     except UsageError as error:
         raise history_error or error from None
     finally:
@@ -63,7 +64,8 @@ def check_and_print_log(
         lines += style.format_story(story, heading)
     rows = _list_rows(report, source, story)
     if story and story.lines and not source.is_copy:
-        rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(source.name)}"))
+        option = f" --test {shlex.quote(selector)}" if selector else ""
+        rows.append(("debug", f"{with_launcher_name('faultline debug')} {quote_path(source.name)}{option}"))
     rows.append(("verdict", ": ".join(filter(None, (verdict.upper(), reason)))))
     print(TerminalText("\n".join([*lines, *style.format_rows((label, mask_controls(text)) for label, text in rows)])))
     return verdict, {}
@@ -89,8 +91,8 @@ def _choose_story(report: LogReport) -> tuple[str, FailureStory | None]:
     if test and test.story:
         return "VIOLATION", test.story
     if test and test.failure:
-        return "FAILED", test.describe_end()
-    if failure := report.first_failure:
+        return "FAILED", test.describe_failure()
+    if (failure := report.first_failure) and not report.selector:
         headline = f"{failure.name or 'A test'} failed, but no checked state line is known to belong to it."
         return "FAILED", FailureStory("", mask_controls(headline), ())
     if test and test.losses:
@@ -105,12 +107,11 @@ def _list_rows(report: LogReport, source: Input, story: FailureStory | None) -> 
         counts = (f"{format_count(count, 'line')} {_REASONS[reason]}" for reason, count in report.ignored.items())
         rows.append(("ignored", "; ".join(counts)))
     test = report.shown
-    if test and (test.story or test.failure):
+    if test and (test.story or test.failure or report.selector):
         rows += _list_test_rows(test)
-    elif test and not story and not report.doubt:
-        rows.append(("last test", test.describe_end().headline))
-    if (failure := report.first_failure) and not (test and test.failure):
-        rows.append(("test", _describe_result(failure.name or "a test", failure.start_us, failure)))
+    if test and not story and not report.doubt:
+        rows.append(("ending" if report.selector else "last test", test.describe_end().headline))
+    rows += _list_failure_rows(report)
     if not report.mistake:  # its other effects would push it off the screen
         rows += [("also in", f"{place}: {display_check(each.check)}") for place, each in report.other_violations]
     is_coverage_known = not report.violated_count and not report.doubt
@@ -125,7 +126,7 @@ def _list_rows(report: LogReport, source: Input, story: FailureStory | None) -> 
 
 
 def _list_test_rows(test: Journal) -> list[Row]:
-    rows = [("test", _describe_result(_name_test(test) or "the test", test.first_line, test.failure))]
+    rows = [("test", _describe_result(test.name or "the test", test.first_line, test.failure))]
     if test.story and test.failure:
         rows.append(("ending", test.describe_end().headline))
     for each in test.violations[1:]:
@@ -134,11 +135,24 @@ def _list_test_rows(test: Journal) -> list[Row]:
     return rows
 
 
-def _name_test(test: Journal) -> str:
-    """Name the subtest that failed, if it used its parent's nodes."""
-    if test.failure and test.failure.name and not test.group.cluster.label:
-        return test.failure.name
-    return test.test
+def _list_failure_rows(report: LogReport) -> list[Row]:
+    """List the failed tests other than the shown one, and say how to open them."""
+    others = report.list_other_failures()
+    rows = [("failed", _describe_other_failure(failure)) for failure in others]
+    if (unlisted_count := report.failed_count - len(report.list_failures())) > 0:
+        rows.append(("failed", f"and {format_count(unlisted_count, 'more test')}"))
+    if example := next((failure for failure in others if failure.summary), None):
+        rows.append(("select", f"add --test {example.line} (a line or a name) to check or debug another test"))
+    return rows
+
+
+def _describe_other_failure(failure: FailedTest) -> str:
+    name = failure.name or "a test"
+    if failure.has_violation:
+        return f"{name}, from line {failure.line}, with a violation"  # the row "also in" names the check
+    if failure.summary:
+        return f"{name}, from line {failure.line}: {failure.summary}"
+    return _describe_result(name, failure.line, failure.case)
 
 
 def _describe_result(name: str, first_line: int, failure: Case | None) -> str:
@@ -173,7 +187,9 @@ def _build_document(report: LogReport, verdict: Verdict) -> dict[str, Any]:
         "reporting_mistake": report.mistake and report.mistake.describe(),
         "tests": {"total": report.test_count, "violated": report.violated_count, "failed": report.failed_count},
         "failure": failure and {"test": failure.name, "message": failure.message},
-        "test": _name_test(test) if test else "",
+        "failures": [_document_failure(each) for each in report.list_failures()],
+        "liveness": test.document_stall() if test else None,
+        "test": test.name if test else "",
         "violations": _list_violations(test) if test else [],
         "other_violations": [f"{place}: {story.headline}" for place, story in report.other_violations],
         "story": (test.describe() if test else FailureStory("", "", ())).document(),
@@ -182,6 +198,10 @@ def _build_document(report: LogReport, verdict: Verdict) -> dict[str, Any]:
         "warnings": report.list_warnings(),
         "notes": report.checks.notes,
     }
+
+
+def _document_failure(failure: FailedTest) -> dict[str, Any]:
+    return {"test": failure.name, "line": failure.line, "message": failure.case.message, "liveness": failure.liveness}
 
 
 def _list_violations(test: Journal) -> list[dict[str, Any]]:

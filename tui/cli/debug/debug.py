@@ -38,7 +38,7 @@ from tui.cli.own.options import ProgramCommand, invariant_option, watch_option
 from tui.cli.script_report import print_warnings
 from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
 from tui.modes.picture.formats import add_drawn_formats
-from tui.option_types import Duration, keep_going_option, list_given_options, set_option
+from tui.option_types import Duration, keep_going_option, list_given_options, log_test_option, set_option
 
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
@@ -171,6 +171,7 @@ PROMPT_HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     metavar="N",
     help="Like --what-if, but open at fault N instead of the latest fault.",
 )
+@log_test_option
 @watch_option
 @invariant_option
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
@@ -209,6 +210,7 @@ def command(
     commands: tuple[str, ...],
     as_json: bool,
     share: ShareSettings | None,
+    test: str = "",
 ) -> int:
     """Step through a run, trace causes, and branch from any step.
 
@@ -239,7 +241,6 @@ def command(
             "nothing to debug: pass a seed (such as 4), a repro file or a recording, or use --live to debug a real "
             "cluster"
         )
-    from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from cluster.sweep.options import build_template
@@ -251,6 +252,8 @@ def command(
     warning = ""
     lines: Sequence[ScriptLine] = ()
     recording_warnings: Sequence[RunWarning] = ()
+    notices: list[str] = []
+    extra_fields: dict[str, object] = {}
     if what_if or at_fault:
         _reject_options(ctx, "cannot be used with --what-if", ("what_if", "at_fault"))
         debugger = Debugger(_reenact(target, at_fault or 0), _write_output_file)
@@ -274,9 +277,13 @@ def command(
         check_setup(setup)
         debugger = Debugger(fit_step_limit(setup, lines), _write_output_file)
         source = f"seed {target}"
-    elif not program and (log := _open_log(target)):
-        _reject_options(ctx, "cannot be used with a log")
-        debugger = ReadOnlyDebugger(log, _write_output_file)
+    elif not program and (log := _open_log(target, test)):
+        from cluster.external.logs.debugging import LogDebugger
+
+        _reject_options(ctx, "cannot be used with a log", ("test",))
+        debugger = LogDebugger(log, _write_output_file)
+        notices = _mention_other_failures(log)
+        extra_fields["liveness"] = log.test.document_stall()
         debugger.step = 0 if log.violation else log.step_at_host_time(log.build_story().lines[-1].at_us)
         debugger.read_only_reason = "a log cannot be run again"
         source = " ".join(filter(None, (target, mask_controls(log.test.test))))
@@ -302,13 +309,12 @@ def command(
 
     if isinstance(debugger, Debugger):
         return _debug_simulation(debugger, lines, run, is_plain_text=not (is_interactive or as_json))
-    return run(
-        [each.text for each in recording_warnings], lambda: {"warnings": msgspec.to_builtins(recording_warnings)}
-    )
+    extra_fields["warnings"] = msgspec.to_builtins(recording_warnings)
+    return run([*(each.text for each in recording_warnings), *notices], lambda: extra_fields)
 
 
 def _warn_of_ignored_options(ctx: click.Context) -> None:
-    for option in {"--for", "--rerun"}.intersection(list_given_options(ctx, allowed=("target",))):
+    for option in {"--for", "--rerun", "--test"}.intersection(list_given_options(ctx, allowed=("target",))):
         print_error(f"{option}: ignored, because it does not apply to a seed", GOOD)
 
 
@@ -442,7 +448,7 @@ def _reenact(path: str, fault_id: int) -> Setup:
             raise UsageError(f"--what-if: {error}") from error
 
 
-def _open_log(path: str) -> LogRun | None:
+def _open_log(path: str, test: str) -> LogRun | None:
     """Return None unless `path` is a file with state lines. A repro is one JSON document, which can quote some."""
     from cluster.external.logs.debugging import LogRun
     from cluster.external.logs.files import open_input
@@ -450,7 +456,17 @@ def _open_log(path: str) -> LogRun | None:
     if not Path(path).is_file():
         return None
     with open_input(path) as source:
-        return LogRun(source) if not source.may_be_repro and source.has_state_lines else None
+        return LogRun(source, test) if not source.may_be_repro and source.has_state_lines else None
+
+
+def _mention_other_failures(log: LogRun) -> list[str]:
+    others = [failure for failure in log.other_failures if failure.summary]
+    if not others:
+        return []
+    subject = mask_controls(others[0].name) or "another test"
+    if len(others) > 1:
+        subject += f" and {len(others) - 1} more"
+    return [f"{subject} also failed: open it with --test {others[0].line}"]
 
 
 # ---- repros ---------------------------------------------------------------------------------------------------------

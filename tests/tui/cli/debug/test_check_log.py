@@ -11,6 +11,7 @@ import pytest
 
 from cluster.external.logs import journal
 from tests.cluster.external.logs.lines import election, frame, state
+from tests.cluster.external.logs.timed import build_starved_election, build_stuck_follower
 from tests.programs import needs
 from tui.cli import run
 from tui.cli.own.examples import copy_examples
@@ -162,21 +163,75 @@ def test_malformed_line_cannot_cause_a_violation(check):
 def test_failed_test_without_a_violation_describes_its_end(check):
     lines = [
         *election(prefix="23:59:59.0 ", log=[1], commit=0),
-        state(0, "leader", 1, 0, prefix="00:00:01.0 ", log=[1, 1], commit=1),
+        state(0, "leader", 1, 0, prefix="00:00:01.0 ", log=[1], commit=1),
+        state(1, "follower", 1, 0, prefix="00:00:01.0 ", log=[1], commit=1),
+        state(2, "follower", 1, 0, prefix="00:00:01.0 ", log=[1], commit=1),
         "--- FAIL: TestAgree (12.00s)",
         "    config.go:594: one(106) failed to reach agreement",
     ]
     code, out = check(lines)
     assert code == 3
+    assert out.startswith("FAILED  The state lines do not show why the test failed. At its end")
     assert "S0 led term 1, and had for 12.0 s. The last commit was entry 1, 10.0 s before the end." in out
-    assert "S0 ends as leader in term 1, last entry 2 of term 1, commit 1" in out
+    assert "S0 ends as leader in term 1, last entry 1 of term 1, commit 1" in out
     assert "TestAgree, from line 1, failed: one(106) failed to reach agreement" in out
 
 
-@pytest.mark.parametrize(("killed_s", "expected"), [(1, "no node led"), (9, "S0 led term 1")])
+@pytest.mark.parametrize(("killed_s", "expected"), [(1, "There was no current leader"), (9, "S0 led term 1")])
 def test_killed_node_does_not_lead_unless_the_test_was_ending(check, killed_s, expected):
     kill = state(0, "leader", 1, 0, prefix=f"10:00:0{killed_s} ", faultline_killed=True)
     assert expected in check([*election(prefix="10:00:00 "), kill, "--- FAIL: TestA (9.00s)"])[1]
+
+
+def list_two_failures():
+    return [*build_stuck_follower().fail("TestAgree"), *build_starved_election(life=2).fail("TestElect")]
+
+
+def test_each_failed_test_has_a_row(check):
+    lines = [*list_two_failures(), "=== RUN   TestBare", "    a_test.go:9: no port", "--- FAIL: TestBare (0.00s)"]
+    line = lines.index("=== RUN   TestElect") + 1
+    code, out = check(lines)
+    assert (code, out.startswith("FAILED  S0 kept a conflicting entry 2")) == (3, True)
+    assert f"failed     TestElect, from line {line}: Terms 2 to 7 had no winner" in out
+    assert f"failed     TestBare, from line {len(lines) - 2}, failed: no port" in out
+    assert f"--test {line}" in out
+    report = json.loads(check(lines, "--json")[1])
+    assert report["liveness"]["kind"] == "conflicting_entry"
+    kinds = [(each["test"], each["liveness"] and each["liveness"]["kind"]) for each in report["failures"]]
+    assert kinds == [("TestAgree", "conflicting_entry"), ("TestElect", "starved_election"), ("TestBare", None)]
+
+
+@pytest.mark.parametrize("by_name", [True, False])
+def test_check_and_debugger_open_the_selected_test(check, by_name):
+    lines = list_two_failures()
+    selector = "TestElect" if by_name else str(lines.index("=== RUN   TestElect") + 1)
+    code, out = check(lines, "--test", selector)
+    headline = out.splitlines()[0].removeprefix("FAILED  ")
+    assert (code, headline.startswith("Terms 2 to 7 had no winner")) == (3, True)
+    assert "failed     TestAgree, from line 1: S0 kept" in out
+    assert f"out.log --test {selector}" in out
+    assert headline in check(lines, "--test", selector, "--do", "why violation", command="debug")[1]
+    report = json.loads(check(lines, "--test", selector, "--do", "to end", "--json", command="debug")[1])
+    assert report["liveness"]["summary"] == headline
+
+
+def test_selecting_a_passed_test_keeps_the_verdict_of_the_log(check):
+    code, out = check(["=== RUN   TestGood", *election(life=2), *DOUBLE_VOTE], "--test", "TestGood")
+    assert code == 1
+    assert "TestGood, from line 1, reported no failure" in out
+    assert "also in    TestElection, from line 8: one vote per term" in out
+
+
+@pytest.mark.parametrize("command", ["check", "debug"])
+@pytest.mark.parametrize("selector", ["TestOther", "999", pytest.param("9" * 5_000, id="long")])
+def test_unknown_test_is_rejected(check, command, selector):
+    code, out = check(DOUBLE_VOTE, "--test", selector, command=command)
+    assert (code, "no test with checked state lines" in out) == (2, True)
+
+
+def test_history_has_no_tests_to_select(check):
+    code, out = check([f"INFO  jepsen.util - 0\t:{kind}\t:write\t4" for kind in ("invoke", "ok")], "--test", "TestA")
+    assert (code, "--test needs a log" in out) == (2, True)
 
 
 def test_numeric_roles_are_vacuous(check):
