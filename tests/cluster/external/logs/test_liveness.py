@@ -41,7 +41,7 @@ def test_starved_election_is_found_without_times():
 
 
 def test_log_that_begins_late_claims_nothing_about_earlier_terms():
-    lines = build_starved_election().fail()[-9:]
+    lines = build_starved_election(life=0).fail()[-9:]
     assert read(lines).document_stall()["terms_without_winner"] == [5, 7]
 
 
