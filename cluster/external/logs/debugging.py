@@ -93,7 +93,8 @@ class LogRun(ObservedRun):
         origin_us = None
         for line in lines:
             at_us = self._times[-1] if self._times else 0
-            if line.at_us is None:
+            # The lines before the test's first state line still have the time of the previous test.
+            if line.at_us is None or (origin_us is None and line.reading is None):
                 at_us += MS
             else:
                 origin_us = line.at_us - at_us - 1 if origin_us is None else origin_us

@@ -215,6 +215,12 @@ def test_check_and_debugger_open_the_selected_test(check, by_name):
     assert report["liveness"]["summary"] == headline
 
 
+def test_debugger_starts_the_clock_at_the_selected_test(check):
+    lines = ["=== RUN   TestA", *election(prefix="10:00:00 "), "=== RUN   TestB", *election(life=2, prefix="10:01:00 ")]
+    report = json.loads(check(lines, "--test", "TestB", "--do", "to end", "--json", command="debug")[1])
+    assert report["answers"][0]["at_us"] < 1_000_000
+
+
 def test_selecting_a_passed_test_keeps_the_verdict_of_the_log(check):
     code, out = check(["=== RUN   TestGood", *election(life=2), *DOUBLE_VOTE], "--test", "TestGood")
     assert code == 1
