@@ -299,6 +299,11 @@ class Outage(Claim, frozen=True):
     at_us: Micros
     is_over: bool
 
+    @property
+    def last_step(self) -> int:
+        """The last step that belongs to the outage."""
+        return self.step - 1 if self.is_over else self.step
+
 
 class ProofItem(Claim, frozen=True, tag="witnessed"):
     """One item of a checker's proof of a violation, as the text `observation`. `node` is "" if it names no node."""

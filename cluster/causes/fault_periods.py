@@ -9,14 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from cluster.causes.participants import is_node
 from cluster.causes.trace import RunTrace
 from cluster.commands import Command, Roster, model, parse
 from cluster.core.errors import UsageError
-from cluster.core.types import NODES_MAX, Micros, NodeId, sorted_by_number
+from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 
 FOREVER_US: Final[Micros] = 1 << 62
-_VOTERS_MAX: Final = min(5, NODES_MAX)  # a larger lab starts with this many voters, which form a ring or a bridge
+_VOTERS_MAX: Final = 5  # a larger lab starts with this many voters, which form a ring or a bridge
 _FAULT_BY_STATE: Final = {"down": model.Crash, "paused": model.Pause}
 
 
@@ -61,7 +62,7 @@ def list_fault_periods(trace: RunTrace, until_step: int) -> list[FaultPeriod]:
             continue  # a command of a later release, whose effect is unknown
         if not isinstance(command, model.Fault):
             continue
-        nodes = tuple(sorted_by_number({*trace.nodes, *fault.targets}))
+        nodes = tuple(sorted(filter(is_node, {*trace.nodes, *fault.targets}), key=lambda node: (len(node), node)))
         links = command.affected_links(Roster(nodes=nodes, voters=nodes[:_VOTERS_MAX]))
         end_us = ends_us.get(fault.id, fault.at_us + model.active_duration_us(command))
         periods.append(FaultPeriod(fault.id, command, frozenset(links), fault.targets, fault.at_us, end_us))

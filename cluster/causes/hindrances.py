@@ -115,13 +115,20 @@ class Conditions:
         """List the latency on the links that an exchange takes one after another.
 
         If the node waits for the next of a series of messages, `heard_us` is when the last one to arrive set out.
-        Constant latency does not lengthen such a wait, so only a later increase counts.
+        Constant latency does not lengthen such a wait, so only a later increase counts. The exception is a partition,
+        which also drops the messages that the latency has kept in flight.
         """
+        partitions = [
+            fault for fault in self.faults if fault.command.blocks_links and not fault.links.isdisjoint(route)
+        ]
+        is_interrupted = any(fault.start_us >= (heard_us or 0) for fault in partitions)
         hindrances = []
         next_us = self.start_us if heard_us is None else heard_us
         for fault in self.faults:
             is_new = heard_us is None or fault.start_us >= heard_us
-            delay_us = sum(link in fault.links for link in route) * measure_delay_us(fault, is_new=is_new)
+            delay_us = sum(link in fault.links for link in route) * measure_delay_us(
+                fault, is_new=is_new or is_interrupted
+            )
             if delay_us and fault.end_us > (self.start_us if heard_us is None else heard_us):
                 start_us = max(next_us, fault.start_us)
                 next_us = start_us + delay_us  # delays add up
@@ -137,7 +144,9 @@ class Conditions:
             return Hindrance(blocker, fault.start_us, fault.end_us, is_total=True)
         messages = [each for each in self._list_messages(link) if fault.start_us <= each.sent.at_us <= fault.end_us]
         if isinstance(command, model.RandomLinkFault) and command.verb == "loss":
-            share = self._share_lost(messages, "loss") if messages else command.chance
+            share = command.chance
+            if messages:  # the trace does not show which of several faults dropped a message
+                share = self._share_lost(messages, "loss") * command.chance / self._add_loss_chances(fault, link)
             # Neither figure is enough: 30% loss can drop four heartbeats in a row, and 5% the only one.
             strength = (share + command.chance) / 2
             blocker = Blocker("loss", fault=fault.id)
@@ -148,6 +157,14 @@ class Conditions:
             end_us = fault.end_us + queued_us  # the queue drains after the fault
             return Hindrance(Blocker("throttle", fault=fault.id), fault.start_us, end_us, min(1.0, strength))
         return None
+
+    def _add_loss_chances(self, during: FaultPeriod, link: Link) -> float:
+        total = 0.0
+        for fault in self.faults:
+            is_concurrent = fault is during or fault.overlap_us(max(during.start_us, self.start_us), during.end_us)
+            if is_concurrent and link in fault.links and isinstance(fault.command, model.RandomLinkFault):
+                total += fault.command.chance if fault.command.verb == "loss" else 0
+        return total
 
     def _measure_queueing_us(self, throttle: FaultPeriod, link: Link) -> Micros:
         """Return the longest time in flight during the period that neither latency nor a pause explains."""
@@ -212,13 +229,15 @@ class Conditions:
         route = [(node, peer), (peer, node)]
         return [*self.list_stops(peer), *self.list_losses(route), *self.list_delays(route, heard_us)]
 
-    def build_gossip_wait(self, source: NodeId, receiver: NodeId, limit_us: Micros = 0) -> Wait:
+    def build_gossip_wait(
+        self, source: NodeId, receiver: NodeId, heard_us: Micros | None = None, limit_us: Micros = 0
+    ) -> Wait:
         """Return the wait of `receiver` for an update of `source`, which any other node can relay.
 
-        With `limit_us`, the update is the next heartbeat. A gossip exchange needs both directions of a link.
+        A gossip exchange needs both directions of a link. If the update is the next heartbeat, `heard_us` is when the
+        last one to arrive was produced.
         """
-        is_periodic = limit_us > 0
-        heard_us = self.start_us if is_periodic else None
+        is_periodic = heard_us is not None
         relays = [node for node in self._trace.nodes if node not in (source, receiver)]
         hindrances = self.list_stops(receiver, is_total=False)
         for node in dict.fromkeys((source, *relays)):

@@ -66,6 +66,7 @@ class GeneratedRun:
     branch: Branch
     faults: dict[int, ExternalEvent]
     end_us: int
+    findings: dict = field(default_factory=dict)  # for an audit to keep what it has found in the reruns
     _reruns: dict = field(default_factory=dict)
 
     def rerun(self, kept, *, seed=0, from_step=0, by_role=False):

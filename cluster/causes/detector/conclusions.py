@@ -9,6 +9,8 @@ from cluster.causes.claims import Claim, InvariantViolated
 from cluster.causes.detector.claims import PhiReading, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.causes.detector.state import detector_at, silence_limit_us
 from cluster.causes.detector.suspicions import find_restart, registers_heartbeat
+from cluster.causes.gossip.claims import HeartbeatProduced
+from cluster.causes.gossip.heartbeats import new_heartbeat_in, trace_relay_path
 from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.hindrances import Conditions
 from cluster.causes.silence import faults_on
@@ -16,8 +18,9 @@ from cluster.causes.trace import RunTrace
 from cluster.causes.turn_queries import take_until_process_start
 from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.raft.ready import ProcessResumed
-from cluster.core.types import Micros
+from cluster.core.types import Micros, NodeId
 from cluster.telemetry.input_kinds import TRACE_STARTED
+from cluster.telemetry.turns import Turn
 
 
 def conclude_suspicion(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
@@ -58,7 +61,9 @@ def _explain_silence(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> C
         heard_us = end_us - claim.silence_us
         silence = f"{format_duration(claim.silence_us)}{_mark_own_clock(trace, claim)}"
     conditions = Conditions(trace, heard_us, end_us, claim.step, is_background=True)
-    findings = find_blockers([conditions.build_gossip_wait(claim.subject, claim.node, _find_limit_us(trace, claim))])
+    produced_us = min(heard_us, _find_production_us(trace, since, claim.subject))
+    wait = conditions.build_gossip_wait(claim.subject, claim.node, produced_us, _find_limit_us(trace, claim))
+    findings = find_blockers([wait])
     messages = f"{claim.subject}'s heartbeats"
     relays = [each for each in findings.causes if each.node not in ("", claim.subject, claim.node)]
     others = [each for each in findings.causes if each not in relays]
@@ -70,6 +75,14 @@ def _explain_silence(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> C
         cause = describe_silence(others, claim.subject, silence)
     hasteners = [each for each in findings.hasteners if each.node in ("", claim.subject, claim.node)]
     return cause.then(". ", describe_hasteners(hasteners, messages))
+
+
+def _find_production_us(trace: RunTrace, arrival: Turn, subject: NodeId) -> Micros:
+    """Return when the heartbeat that arrived in a turn set out, as far as the trace shows."""
+    if new_heartbeat_in(arrival, subject) is None:
+        return arrival.at_us
+    steps = [claim.step for claim in trace_relay_path(trace, arrival, subject) if isinstance(claim, HeartbeatProduced)]
+    return trace.last_turn_until(min(steps, default=arrival.step)).at_us
 
 
 def _find_limit_us(trace: RunTrace, claim: SuspicionStarted | PhiReading) -> Micros:

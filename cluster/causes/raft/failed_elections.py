@@ -27,6 +27,7 @@ from cluster.telemetry.turns import Turn
 from cluster.text.phrases import format_count, join_words
 
 _VOTING_US: Final[Micros] = 50 * MS  # a healthy election takes a few milliseconds, even on a busy machine
+_USUAL_ROUNDS: Final = 2  # a healthy cluster needs one timeout to miss its leader, and may need one more to elect one
 _CAMPAIGNING: Final = ("precandidate", "candidate")
 _NO_DISK: Final = ("hung disk", "failed disk")
 _SLOWING: Final = ("delay", "throttle", "slow disk", "fast clock", "slow clock")
@@ -66,7 +67,7 @@ class Elections:
             for node in voters
         }
 
-    def explain_delay(self, known: frozenset[int]) -> Cause:
+    def explain_delay(self, known: frozenset[int], *, is_won: bool = False) -> Cause:
         """Return a clause that says what held the elections up, or an empty one if they took their usual course.
 
         The conclusion names the `known` faults anyway, so they are repeated only if they are the main point.
@@ -81,9 +82,13 @@ class Elections:
         news = [blocker for blocker in blockers if blocker.cause in _SLOWING or blocker.fault not in known]
         if "slow clock" in kinds:
             return self._describe_idle_candidates(news)
-        if not kinds.isdisjoint(_SLOWING):
-            return self._describe_slow_votes(news)
-        return describe_no_majority(blockers) if blockers else self._describe_split_vote()
+        if kinds.isdisjoint(_SLOWING):
+            return describe_no_majority(blockers) if blockers else self._describe_split_vote()
+        split = self._describe_split_vote()
+        is_usual = split.text or conditions.end_us - conditions.start_us <= _USUAL_ROUNDS * self._timeout_us
+        if is_won and is_usual and not any(map(self._is_late_vote, self._turns)):
+            return split  # votes that were slow, but in time, only changed when the winner was elected
+        return self._describe_slow_votes(news)
 
     def describe_progress(self) -> str:
         """Say how far elections that take their usual course have come."""

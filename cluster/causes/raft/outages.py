@@ -57,7 +57,7 @@ def explain_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> li
     outage = _find_outage(trace, lacks, step, at_us) if trace.turns and trace.turns[0].step <= step else None
     if outage is None:
         return []
-    term = find_newest_term(trace, outage.step - outage.is_over)
+    term = find_newest_term(trace, outage.last_step)
     answer: list[Claim] = [outage]
     voters = list_voters(trace, "" if term is None else term.leader, outage.step)
     answer += [build_node_status(trace, node, outage.step) for node in reversed(voters)]
@@ -65,7 +65,7 @@ def explain_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> li
     if term is not None and term.end is not None and term.end.step_down is not None:
         turns.insert(0, term.end.step_down)
     if lacks is Lack.WRITES:
-        turns = [*_list_write_commits(trace, outage.step - outage.is_over)[-1:], *turns]
+        turns = [*_list_write_commits(trace, outage.last_step)[-1:], *turns]
     answer += [build_turn_or_gap_claim(trace, turn) for turn in (*turns[:2], *turns[2:][-1:])[::-1]]
     since_step = 0 if term is None else term.elected.step
     return list(dict.fromkeys([*answer, *gap_claims(trace, voters, since_step, outage.step)]))
@@ -116,12 +116,12 @@ def _find_first_index(trace: RunTrace, elected: Turn) -> int:
 
 def conclude_outage(trace: RunTrace, outage: Outage) -> Cause:
     """State how long an outage has lasted, and its causes."""
-    step = outage.step - outage.is_over
+    step = outage.last_step
     if outage.lacks is Lack.WRITES:
         return _conclude_stalled_writes(trace, outage, step)
     term = find_newest_term(trace, step)
-    cause = _explain_missing_leader(trace, term, step, outage.at_us, outage.lacks)
-    lack = "no working leader" if term is not None and term.end is None else "no leader"
+    cause = _explain_missing_leader(trace, term, outage)
+    lack = _name_lack(term)
     start_us = _find_outage_start_us(trace, term, step, outage.at_us)
     duration = "" if start_us is None else format_duration(outage.at_us - start_us)
     if outage.is_over:
@@ -132,15 +132,21 @@ def conclude_outage(trace: RunTrace, outage: Outage) -> Cause:
     return cause.within(f"there has been {lack} for {duration}" if duration else f"there is {lack}")
 
 
-def _explain_missing_leader(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros, lacks: Lack) -> Cause:
+def _name_lack(term: LeaderTerm | None) -> str:
+    return "no working leader" if term is not None and term.end is None else "no leader"
+
+
+def _explain_missing_leader(trace: RunTrace, term: LeaderTerm | None, outage: Outage) -> Cause:
     """Return the end of a sentence about a missing leader, from ` because` on, and the sentences after it."""
+    step = outage.last_step
+    at_us = outage.at_us
     voters = list_voters(trace, "" if term is None else term.leader, step)
     # A leader keeps its role while only the disks of its followers hang.
     own_disk = [] if term is None else Conditions(trace, at_us, at_us, step).list_disk_faults(term.leader, 0)
-    counts_disks = lacks is Lack.WRITES or any(each.is_total and each.end_us > at_us for each in own_disk)
+    counts_disks = outage.lacks is Lack.WRITES or any(each.is_total and each.end_us > at_us for each in own_disk)
     if blockers := find_lost_majority(trace, voters, step, at_us, counts_disks=counts_disks):
         return describe_no_majority(blockers).within(" because ")
-    return explain_campaign(trace, term, step, at_us, shows_progress=True)
+    return explain_campaign(trace, term, step, at_us, shows_progress=not outage.is_over)
 
 
 def explain_campaign(
@@ -163,7 +169,7 @@ def explain_election(trace: RunTrace, won: Turn) -> Cause:
     term = find_newest_term(trace, won.step - 1)
     loss = explain_leader_change(trace, term, won.step, won.at_us)
     elections = list_elections(trace, term, won.step, won.at_us)
-    delay = Cause() if elections is None else elections.explain_delay(loss.faults)
+    delay = Cause() if elections is None else elections.explain_delay(loss.faults, is_won=True)
     if delay.faults and delay.faults <= loss.faults:
         return _give_as_cause(loss).within("", ". That also held up the election")
     return _give_as_cause(loss).then(". Then ", delay)
@@ -243,25 +249,29 @@ def _conclude_stalled_writes(trace: RunTrace, outage: Outage, step: int) -> Caus
     duration = format_duration(outage.at_us - start_us)
     if not commits and any(trace.find_gap(node, 0, step) for node in trace.nodes):
         duration = f"at least {duration}"
-    cause = _explain_stalled_writes(trace, start_us, step, outage.at_us)
+    cause = _explain_stalled_writes(trace, start_us, step, outage)
     if outage.is_over:
         return cause.within(f"writes are being committed again. Before that, none was for {duration}")
     return cause.within(f"no write has been committed for {duration}")
 
 
-def _explain_stalled_writes(trace: RunTrace, start_us: Micros, step: int, at_us: Micros) -> Cause:
+def _explain_stalled_writes(trace: RunTrace, start_us: Micros, step: int, outage: Outage) -> Cause:
+    at_us = outage.at_us
+    tense = "was" if outage.is_over else "is"
     term = find_newest_term(trace, step)
-    if term is None or term.end is not None:
-        return _explain_missing_leader(trace, term, step, at_us, Lack.WRITES).within(". There is no leader")
+    if term is None:
+        return _explain_missing_leader(trace, term, outage).within(f". There {tense} no leader")
     leader = term.leader
-    if _find_disabling_blockers(trace, term, step, at_us):
-        cause = _explain_missing_leader(trace, term, step, at_us, Lack.WRITES).within(". There is no working leader")
+    if term.end is not None or _find_disabling_blockers(trace, term, step, at_us):
+        cause = _explain_missing_leader(trace, term, outage)
+        cause = cause.within(f". There {tense} {_name_lack(term)}")
     else:
         cause = _explain_oldest_entry(trace, term, start_us, step, at_us)
     is_new = term.elected.at_us > start_us and term.elected.input_kind != TRACE_STARTED
     if is_new and not (election := explain_election(trace, term.elected)).faults < cause.faults:
         age = format_duration(at_us - term.elected.at_us)
-        return election.within(f". {leader} became leader {age} ago").then("", cause)
+        event = f"{leader} became leader in that time" if outage.is_over else f"{leader} became leader {age} ago"
+        return election.within(f". {event}").then("", cause)
     return cause if cause.text else _explain_idle_leader(trace, leader, start_us, step, at_us)
 
 
@@ -273,7 +283,7 @@ def _explain_oldest_entry(trace: RunTrace, term: LeaderTerm, start_us: Micros, s
     appended = next((turn for turn in appends if trace.int_value(leader, "last_index", turn.step) >= index), None)
     if appended is None or at_us - appended.at_us < min(_STALL_MIN_US, (at_us - start_us) // 2):
         return Cause()
-    waiting = Cause(f". Leader {leader} has been waiting for a majority to store entry {index}")
+    waiting = Cause(f". Leader {leader} had to wait for a majority to store entry {index}")
     return waiting.then(": ", explain_missing_acks(trace, appended, index, step, at_us))
 
 

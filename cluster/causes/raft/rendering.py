@@ -21,7 +21,7 @@ from cluster.causes.rendering import (
     render,
 )
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
-from cluster.core.raft.reasons import RoleReason, VoteReason
+from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import MS, NodeId
 from cluster.text.event_phrases import format_election
 from cluster.text.phrases import format_count
@@ -94,13 +94,8 @@ def _describe_role_change(role: claims.RoleChange | None) -> str:
     if role.after == "leader":
         return format_election(role.term)
     if role.before == "leader":
-        return "steps down" if role.cause is None else f"steps down: {_quote_step_down(role.cause)}"
+        return "steps down" if role.cause is None else f"steps down: “{describe_role_change(role.cause)}”"
     return describe_role_membership_change(role)
-
-
-def _quote_step_down(reason: RoleReason) -> str:
-    # A clock fault can make the leader's own reading far longer than the true time.
-    return f"“{describe_role_change(reason)}”{' by its clock' if reason.duration_ms else ''}"
 
 
 def _describe_vote(vote: claims.VoteCast) -> str:

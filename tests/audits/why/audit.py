@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
 from tests.audits.runs import generate_run
 from tests.audits.why.clauses import find_false_clauses
-from tests.audits.why.events import KINDS, Event, find_events
+from tests.audits.why.events import KINDS, Event, list_events
 from tests.audits.why.experiments import Experiments
 
 
@@ -46,7 +46,7 @@ def judge_run(run, ask=ask):
         for number, start in run.faults.items()
     )
     for kind in KINDS:
-        events = find_events(run.rerun(run.faults), kind, run.end_us)
+        events = list_events(run, run.rerun(run.faults), kind)
         events = [event for event in events if event.at_us >= run.faults[1].event.at_us]
         if not events:
             continue

@@ -59,12 +59,11 @@ class Records:
         self.majority = len(self.nodes) // 2 + 1
         self.sent = [sent for turn in self.turns for sent in turn.sent]
         self.conclusion = answer.conclusion
+        self._role_changes = [(turn, role) for turn in self.turns if (role := turn.change("role"))]
 
     def list_role_changes(self, node=None, before=None, after=None):
-        changes = [(turn, turn.change("role")) for turn in self.turns if node in (None, turn.node)]
-        return [
-            turn for turn, role in changes if role and before in (None, role.before) and after in (None, role.after)
-        ]
+        changes = [(turn, role) for turn, role in self._role_changes if node in (None, turn.node)]
+        return [turn for turn, role in changes if before in (None, role.before) and after in (None, role.after)]
 
     def list_received(self, node, kind, before):
         """Return the turns in which `node` received a kind of message, before the turn `before`."""
@@ -73,9 +72,9 @@ class Records:
 
     def list_timeouts(self):
         """Return the turns in which an election timer expired."""
-        step_downs = self.list_role_changes(before="leader")
+        step_downs = {id(turn) for turn in self.list_role_changes(before="leader")}
         resets = [turn for turn in self.turns if turn.input_kind == TIMER and turn.change("election_due_us")]
-        return [turn for turn in resets if turn not in step_downs]
+        return [turn for turn in resets if id(turn) not in step_downs]
 
     def value(self, node, field, step):
         changes = [turn.change(field) for turn in self.turns if turn.node == node and turn.step <= step]

@@ -35,9 +35,12 @@ class Event:
     step: int = 0  # 0 for a state, which is asked about at the last step up to `at_us`
 
 
-def find_events(records, kind, end_us):
-    """Return the events of one kind up to `end_us`, oldest first."""
-    return [event for event in _FINDERS[kind](records, end_us) if event.at_us <= end_us]
+def list_events(run, records, kind):
+    """Return the events of one kind in the records of a generated run or of its rerun, oldest first."""
+    key = (id(records), kind)  # the run keeps its reruns
+    if key not in run.findings:
+        run.findings[key] = [event for event in _FINDERS[kind](records, run.end_us) if event.at_us <= run.end_us]
+    return run.findings[key]
 
 
 def find_recurrences(event, previous_us, rerun_events):

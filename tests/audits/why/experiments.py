@@ -7,7 +7,7 @@ An answer must name each needed fault, and no innocent one. If the event never h
 least one. A fault that only made another node the leader is not needed, so each experiment is repeated by role.
 """
 
-from tests.audits.why.events import SAME_TIME_US, find_events, find_recurrences
+from tests.audits.why.events import SAME_TIME_US, find_recurrences, list_events
 
 # Seed 0 keeps the run's own random numbers. Three seeds proved too few to rule out a rare event.
 SEEDS = range(6)
@@ -20,7 +20,7 @@ class Experiments:
         self._run = run
         self._event = event
         self._faults = {number for number, start in run.faults.items() if start.step <= step}
-        events = find_events(run.rerun(run.faults), event.kind, run.end_us)
+        events = list_events(run, run.rerun(run.faults), event.kind)
         earlier_us = [other.at_us for other in events if other.series == event.series and other.at_us < event.at_us]
         # An event before the first fault, such as the first election, is not a recurrence.
         self._previous_us = max([*earlier_us, run.faults[1].event.at_us - 1])
@@ -65,4 +65,4 @@ class Experiments:
         """Return the event's recurrences in a rerun whose random numbers differ from the start of fault `since`."""
         run = self._run
         records = run.rerun(kept, seed=seed, from_step=run.faults[since].step, by_role=by_role)
-        return find_recurrences(self._event, self._previous_us, find_events(records, self._event.kind, run.end_us))
+        return find_recurrences(self._event, self._previous_us, list_events(run, records, self._event.kind))

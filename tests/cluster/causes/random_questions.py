@@ -35,6 +35,7 @@ from tests.cluster.causes.verifiers import Facts, FalseClaim, newest_configurati
 
 PATTERNS = (*event_types(PROTOCOLS), "role leader", "role candidate", "role precandidate", "role follower")
 EXAMPLES_MAX = 12  # per claim type and run
+OUTAGE_QUESTIONS = 6  # of each kind, spread evenly over a trace
 RUNS_KEPT = 12  # enough for the runs that the tests share; a long sweep must not keep all of its runs in memory
 
 
@@ -228,6 +229,8 @@ def steps_with_infections(truth):
 def form_of(asked):
     if isinstance(asked, debug_commands.Show):
         return f"show {asked.part}"
+    if asked.lacks is not None:
+        return f"no {asked.lacks}"
     if asked.pattern is None:
         return (
             "violation"
@@ -368,6 +371,9 @@ def check_run(setup, count, tally):
                     check_claims(described, step, facts, tally, examples)
             except FalseClaim as error:
                 raise FalseClaim(f"{setup}, withheld {facts.withheld}: '{line}' at step {step}: {error}") from None
+        for step in range(truth.steps, 0, -max(1, truth.steps // OUTAGE_QUESTIONS)):
+            for line in ("why no leader", "why no writes"):
+                _check_answer(reader, step, line, facts, tally, examples)
         for step in steps_with_infections(truth):
             check_claims(claims_at_step(trace, step), step, facts, tally, examples)
         for step in writes_before_restarts(truth):

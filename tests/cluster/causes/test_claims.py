@@ -174,6 +174,8 @@ def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
         "violation",
         "commit index",
         "lost",
+        "no leader",
+        "no writes",
         "show phi",
         "show gossip",
         MESSAGE,

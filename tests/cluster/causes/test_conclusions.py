@@ -19,8 +19,8 @@ pytestmark = pytest.mark.exhaustive
 
 # The fault that silences the leader n1, and how a conclusion names it.
 CAUSES = {
-    "pause n1": "n1 was paused and silent",
-    "crash n1": "n1 was down and silent",
+    "pause n1": "n1 was paused (fault #{}) and silent",
+    "crash n1": "n1 was down (fault #{}) and silent",
     "isolate n1": "a partition (fault #{}) blocked n1's heartbeats and none arrived",
     "loss n1 95%": "packet loss (fault #{}) dropped n1's heartbeats and none arrived",
     "slow n1 900ms": "a slow link (fault #{}) delayed n1's heartbeats and none arrived",
@@ -113,13 +113,13 @@ def test_heartbeats_handled_with_one_clock_reading_still_lead_to_the_fault():
         trace.add(replace(turn, changed=tuple(each for each in turn.changed if each.field != "leader_heard_us")))
     for record in (*whole.events, *whole.losses):
         trace.add(record)
-    assert "because a partition" in conclude(trace, explain_turn(trace, election_wins(trace)[1]))
+    assert "because a partition" in conclude(trace, explain_turn(trace, election_wins(trace)[1])).text
 
 
 def test_clock_jump_is_named_and_constant_latency_is_not():
     debugger = debug("at 0.2 slow all 25ms", "at 0.8 skew n3 +330ms", until="0.9s")
     timeout = turns_sending(debugger.run.trace, "PreVote", "n3")[0]
-    assert ask(debugger, timeout.step).startswith("n3 started an election because n3's clock ran ahead")
+    assert ask(debugger, timeout.step).startswith("n3 started an election because n3's clock jumped ahead")
 
 
 def test_split_votes_and_later_timeouts_match_the_records():
@@ -150,7 +150,7 @@ def test_leader_that_is_elected_again_had_stepped_down():
     # Only n1 can win: every majority needs its vote, and its log is the longest.
     debugger = debug("at 0.5 crash n2,n3 for 1s", "at 0.5 crash n4,n5", "at 0.51 put k v", until="2.5s")
     won = election_wins(debugger.run.trace)[1]
-    assert ask(debugger, won.step).startswith("n1 became leader of term 2 because n1 had stepped down")
+    assert ask(debugger, won.step).startswith("n1 became leader of term 2 because n1 stepped down")
 
 
 @pytest.mark.parametrize(
@@ -159,7 +159,9 @@ def test_leader_that_is_elected_again_had_stepped_down():
 )
 def test_election_after_a_step_down_names_the_fault_behind_it(fault, cause):
     answer = debug("at 0.3 slow n2 > n3 25ms", f"at 0.5 {fault}", until="1.6s").execute("why role leader")
-    assert re.search(rf"because n1 stepped down \(no quorum for \d+ ms: {re.escape(cause)}", answer.conclusion)
+    assert re.search(
+        rf"because n1 stepped down when no majority had responded for \d+ ms: {re.escape(cause)}", answer.conclusion
+    )
     assert [reason.claim.fault for reason in answer.reasons if isinstance(reason.claim, FaultStarted)] == [2]
 
 
@@ -186,8 +188,8 @@ def test_rival_with_a_stale_log():
 @pytest.mark.parametrize(
     ("schedule", "cause"),
     [
-        (("at 0.3 pause n5", "at 0.5 isolate n1"), "a partition (fault #2) blocked n1's traffic with n2, n3"),
-        (("at 0.3 loss all 5%", "at 0.5 crash n3,n4,n5"), "n3 was down, n4 was down and n5 was down"),
+        (("at 0.3 pause n5", "at 0.5 isolate n1"), "a partition (fault #2) blocked n1's traffic"),
+        (("at 0.3 loss all 5%", "at 0.5 crash n3,n4,n5"), "n3, n4 and n5 were down (fault #2)"),
     ],
 )
 def test_lost_quorum_names_only_what_it_takes(schedule, cause):
@@ -196,14 +198,14 @@ def test_lost_quorum_names_only_what_it_takes(schedule, cause):
     resigned = next(turn for turn in trace.changes_of("n1", "role", debugger.step) if turn.at_us > 500_000)
     debugger.step = resigned.step
     for topic in ("n1", f"commit {trace.value('n1', 'last_index', resigned.step)} of n1"):
-        assert re.fullmatch(rf"[^:]*: {re.escape(cause)}(, n4)?( and n\d)?\.", ask(debugger, topic))
+        assert re.fullmatch(rf"[^:]*: {re.escape(cause)}( with n2, n3, n4 and n5)?\.", ask(debugger, topic))
 
 
 def test_rumor_names_only_the_fault_that_delayed_it():
     debugger = debug("at 0.3 loss all 5%", "at 0.4 pause n4 for 600ms", "at 0.5 rumour tea")
     assert re.fullmatch(
         r"The rumor 'tea' reached 5 of 5 nodes; "
-        r"it reached n4 last, after 5\d\d ms via .* → n4, because n4 was paused\.",
+        r"it reached n4 last, after 5\d\d ms via .* → n4, because n4 was paused \(fault #2\)\.",
         ask(debugger, "rumor"),
     )
     assert "paused" not in ask(debugger, "rumor at n2")

@@ -752,6 +752,28 @@ def verify_invariant_violated(claim, facts):
     )
 
 
+@verifies(claims.Outage)
+def verify_outage(claim, facts):
+    truth = facts.truth
+    require_equal(claim.at_us, truth.times[claim.step], "the time")
+    turns = [turn for node in truth.turns for turn in truth.turns_until(node, claim.step)]
+    elections = [turn for turn in turns if turn.after.role == "leader" and turn.before.role != "leader"]
+    commits = [turn for turn in turns if turn.commit_config is not None and turn.after.commit > turn.before.commit]
+    if claim.is_over:
+        endings = elections if claim.lacks is claims.Lack.LEADER else commits
+        require(any(turn.step == claim.step for turn in endings), "the outage did not end at that step")
+        return
+    newest = max(elections, key=lambda turn: turn.after.term, default=None)
+    state = newest and truth.state(newest.node, claim.step)
+    leads = state and (state.role, state.term) == ("leader", newest.after.term)
+    has_fault = any(truth.fault_targets(fault, claim.step) for _, fault, _ in truth.fault_starts)
+    if leads and not has_fault and not facts.has_gap():
+        require(claim.lacks is claims.Lack.WRITES, "a healthy node leads")
+        first_index = newest.after.last_index
+        recent = [turn for turn in commits if claim.at_us - turn.at_us < 100_000 and turn.after.commit > first_index]
+        require(not recent, "a write was just committed")
+
+
 @verifies(claims.ProofItem)
 def verify_witnessed(claim, facts):
     truth = facts.truth

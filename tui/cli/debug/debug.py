@@ -60,6 +60,7 @@ COMMANDS_HELP = """\
   why [SUBJECT]          Explain this step, 877, m906, violation or a PATTERN
   why n3 suspected       Explain a suspicion, or why there is none; add
                          'by n1' to choose the observer
+  why no leader|writes   Explain the outage at this step, or the last one
   why rumor [at n7]      Show how a rumor spread, and what delayed it
   find PATTERN           List the matches after this step
   show [NODES] [PART]    Show node state: log, progress, store, phi, gossip

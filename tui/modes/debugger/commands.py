@@ -22,7 +22,7 @@ USAGES: Final = {
     "back": "back [N]: go back N steps",
     "continue": "continue [5s]: run for a duration (default: to the next breakpoint or the end)",
     "find": "find role leader | crash | RequestVote from n4 …: list the matches after this step",
-    "why": "why [m906 | leader | n3 suspected | rumor | violation]: list the causes",
+    "why": "why [m906 | no leader | n3 suspected | rumor | violation]: list the causes",
     "show": "show [n1,n2 | leader] [log | progress | store | phi | gossip]: show node state, or m906",
     "drop": "drop [m906 | fault 1]: drop a message (default: the selected one) or a fault",
     "delay": "delay [m906] 80ms: delay a message in a new branch",
@@ -49,7 +49,7 @@ _WORDS_AFTER_VERB = {
     "to": ("end", "violation", *_PATTERN_NAMES),
     "break": ("off", *(f"on {word}" for word in _PATTERN_NAMES)),
     "find": _PATTERN_NAMES,
-    "why": ("violation", *_PATTERN_NAMES),
+    "why": ("violation", "no leader", "no writes", *_PATTERN_NAMES),
     "what": (
         "if drop fault",
         "if fault lasts",

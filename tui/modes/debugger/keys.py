@@ -65,8 +65,8 @@ ACTIONS: tuple[Action, ...] = (
         key_label="W",
         group="look",
         label="Why",
-        description="Explain the selected event, node or φ cell, or else the latest election, suspicion, rumor or "
-        "failed check. Press W again for the next question, and esc to go back.",
+        description="Explain the selected event, node or φ cell, or else an outage, or the latest election, "
+        "suspicion, rumor or failed check. Press W again for the next question, and esc to go back.",
         keywords="ask why a node was suspected or elected",
         order=-2,
     ),

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 
 from tui.modes.debugger.timeline_tab import TimelineTab
 from tui.modes.lab.mode import LabMode
-from tui.modes.lab.questions import Question, list_notable_questions
+from tui.modes.lab.questions import Question, ask_about_outage, list_notable_questions
 from tui.shell.controller import Context
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock
@@ -51,6 +51,10 @@ class WhyKey:
             return
         selected = None if ui.screen == "timeline" else self._lab.ask_about_selection()
         notable = list_notable_questions(self._store.view, ui.screen)
+        if (outage := ask_about_outage(self._store.view)) is not None:
+            # It follows a failed check, and the question that the gossip and φ screens are about.
+            is_second = ui.screen in ("gossip", "detector") or any(each.topic == "violation" for each in notable)
+            notable.insert(1 if is_second else 0, outage)
         first = selected or next((question for question in notable if self._tab.can_answer(question)), None)
         if first is None or not self._tab.can_answer(first):
             self._report_unanswerable(first or next(iter(notable), None))

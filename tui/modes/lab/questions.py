@@ -17,6 +17,8 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.freeze import lab_age_us, lab_duration_us
 from cluster.telemetry.log_lines import KIND_CHECK, KIND_RUMOUR, LogLine
 from cluster.telemetry.outages import peer_outages
+from cluster.telemetry.quorum import NO_QUORUM, NO_WRITES, cluster_status
+from cluster.telemetry.roster import find_running_leader
 from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.telemetry.run_story.model import ActionKind
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
@@ -112,6 +114,23 @@ def list_notable_questions(view: ClusterView, screen: str, writes: Sequence[Ques
         if len(questions) >= QUESTIONS_MAX:
             break
     return questions[:QUESTIONS_MAX]
+
+
+def ask_about_outage(view: ClusterView) -> Question | None:
+    """Return the question about the outage that the built-in cluster has now, if any."""
+    if view.has_user_nodes or view.lab is None or not (view.leader_terms or view.faults):
+        return None
+    status = cluster_status(view)
+    has_leader = find_running_leader(view) is not None
+    if has_leader and not (status.leader and status.status in (NO_WRITES, NO_QUORUM)):
+        return None
+    # Start before the last leader was lost, and before the faults that may have caused that.
+    starts_us = [known.fault.at_us for known in view.faults.values()]
+    starts_us += [term.ended_us for term in view.leader_terms[-1:] if term.ended_us]
+    lead_s = _lead_s(min(starts_us, default=view.now_us), view.now_us)
+    if has_leader:
+        return Question("no writes", "why no write is committed", lead_s=lead_s)
+    return Question("no leader", "why there is no leader", lead_s=lead_s)
 
 
 def list_writes(view: ClusterView) -> list[Question]:

@@ -1,0 +1,103 @@
+"""Nearly all conclusions of `why` pass the audit, and planted errors fail it."""
+
+import re
+from collections import defaultdict
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.causes import blockers
+from cluster.causes.hindrances import Conditions
+from tests.audits.runs import generate_run
+from tests.audits.why.audit import ask, audit, format_report, judge_run
+from tests.audits.why.events import KINDS
+
+pytestmark = pytest.mark.exhaustive
+
+RIGHT_SHARE_MIN = 0.97
+QUICK_SEEDS = range(36)
+CAUGHT_ENOUGH = 4  # more than the audit of the quick seeds allows, so a planted error need not be tried further
+FULL_SEEDS = range(10_000, 10_750)  # no explanation was fixed against these
+
+
+def name_every_fault(run, event):
+    answer = ask(run, event)
+    faults = [number for number, start in run.faults.items() if start.step <= answer.step]
+    # The words cite them too, so that only the reruns can object.
+    citations = "".join(f" (fault #{number})" for number in faults)
+    return replace(answer, faults=tuple(faults), conclusion=answer.conclusion + citations)
+
+
+def name_no_fault(run, event):
+    return replace(ask(run, event), faults=())
+
+
+def reword(pattern, replacement):
+    def ask_and_reword(run, event):
+        answer = ask(run, event)
+        return replace(answer, conclusion=re.sub(pattern, replacement, answer.conclusion))
+
+    return ask_and_reword
+
+
+def patch(owner, name, value):
+    def ask_with_bug(run, event):
+        with pytest.MonkeyPatch.context() as patcher:
+            patcher.setattr(owner, name, value)
+            return ask(run, event)
+
+    return ask_with_bug
+
+
+# Each planted error, and the complaint that it must cause.
+PLANTED = {
+    "names every fault": (name_every_fault, "which is innocent"),
+    "names no fault": (name_no_fault, "which is needed"),
+    "ignores clocks": (patch(Conditions, "list_clock_gains", lambda self, node: []), "which is needed"),
+    "keeps too few faults": (patch(blockers, "_SHARE_MIN", 1.1), "which is needed"),
+    "gives the node's own reading": (reword(r" by its clock, but really for \d+ ms", ""), "false clause"),
+    "mistakes a pause for a crash": (reword("paused", "down"), "false clause"),
+    "adds 100 ms to a silence": (reword(r"(?<=silent for )\d", lambda digit: str(int(digit[0]) + 1)), "false clause"),
+    "invents a rival": (reword(r"timed out first", "timed out first; n9 lost because it was late"), "false clause"),
+}
+
+
+@pytest.fixture(scope="module")
+def judgements():
+    """Judge the real answers and the planted ones about each run together, because they share its reruns."""
+    found = defaultdict(list)
+    for seed in QUICK_SEEDS:
+        run = generate_run(seed)
+        real = list(judge_run(run))
+        found["real"] += real
+        for name, (ask_wrongly, _) in PLANTED.items():
+            if len(found[name]) < CAUGHT_ENOUGH:
+                pairs = zip(judge_run(run, ask_wrongly), real, strict=True)
+                found[name] += [planted for planted, original in pairs if planted.errors and not original.errors]
+    return found
+
+
+def right_share(judgements):
+    return sum(not judgement.errors for judgement in judgements) / len(judgements)
+
+
+def test_conclusions_are_right(judgements):
+    real = judgements["real"]
+    assert {judgement.event.kind for judgement in real} == set(KINDS)
+    assert right_share(real) >= RIGHT_SHARE_MIN, format_report(real)
+    assert [error for judgement in real for error in judgement.errors if not error.startswith(("omits", "names"))] == []
+
+
+@pytest.mark.parametrize("name", PLANTED)
+def test_planted_error_fails_the_audit(judgements, name):
+    caught = judgements[name]
+    assert len(caught) > (1 - RIGHT_SHARE_MIN) * len(judgements["real"])
+    assert any(PLANTED[name][1] in error for judgement in caught for error in judgement.errors)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(3_600)
+def test_conclusions_about_500_runs_are_right():
+    found = audit(FULL_SEEDS)
+    assert len({judgement.seed for judgement in found}) >= 500
+    assert right_share(found) >= RIGHT_SHARE_MIN, format_report(found)
