@@ -27,6 +27,7 @@ _SHARE_MIN: Final = 0.2
 # needed if it adds the time in which some node usually times out and wins an election.
 _NEEDED_SHARE: Final = 0.12
 _NEEDED_US: Final[Micros] = 100 * MS
+_ORIGINS_MAX: Final = 8  # a sentence with more faults would not be read, and each one adds to the time of a search
 
 # The clause for one fault, and for several.
 _NETWORK_TEXTS: Final = {
@@ -198,6 +199,7 @@ def find_blockers(waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NE
 
     blockers = list(dict.fromkeys(blocker for wait in waits for blocker in wait.list_blockers()))
     origins = sorted(dict.fromkeys(each.origin for each in blockers), key=lambda origin: _rank(waits, origin))
+    origins = origins[-_ORIGINS_MAX:]
     if measure(origins, counts_future=True) < _SHARE_MIN:
         return Findings()
     margin = min(_NEEDED_SHARE, needed_us / max(wait.length_us for wait in waits))

@@ -7,16 +7,20 @@ pause of 2 s would have caused a suspicion on its own, although the suspicion ca
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Final, NamedTuple
 
 from cluster.causes.participants import is_node
 from cluster.causes.trace import RunTrace
 from cluster.commands import Command, Roster, model, parse
+from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 
 FOREVER_US: Final[Micros] = 1 << 62
+# A delayed message, a slow write or a restart can end this long after its fault. Older faults would only cost time.
+_AFTERMATH_US: Final[Micros] = 5 * SECOND
 _VOTERS_MAX: Final = 5  # a larger lab starts with this many voters, which form a ring or a bridge
 _FAULT_BY_STATE: Final = {"down": model.Crash, "paused": model.Pause}
 
@@ -45,8 +49,8 @@ class Stop(NamedTuple):
     end_us: Micros
 
 
-def list_fault_periods(trace: RunTrace, until_step: int) -> list[FaultPeriod]:
-    """Return the faults that began up to `until_step`, oldest first."""
+def list_fault_periods(trace: RunTrace, since_us: Micros, until_step: int) -> list[FaultPeriod]:
+    """Return the faults that began up to `until_step` and may still have had an effect at `since_us`, oldest first."""
     starts: dict[int, FaultBegan] = {}
     ends_us: dict[int, Micros] = {}
     for record in trace.events:
@@ -56,23 +60,38 @@ def list_fault_periods(trace: RunTrace, until_step: int) -> list[FaultPeriod]:
             ends_us[record.event.id] = record.event.at_us
     periods = []
     for fault in starts.values():
-        try:
-            command = parse(fault.text, trace.protocols.dialect)
-        except UsageError:
-            continue  # a command of a later release, whose effect is unknown
-        if not isinstance(command, model.Fault):
+        if ends_us.get(fault.id, FOREVER_US) + _AFTERMATH_US < since_us:
             continue
         nodes = tuple(sorted(filter(is_node, {*trace.nodes, *fault.targets}), key=lambda node: (len(node), node)))
-        links = command.affected_links(Roster(nodes=nodes, voters=nodes[:_VOTERS_MAX]))
-        end_us = ends_us.get(fault.id, fault.at_us + model.active_duration_us(command))
-        periods.append(FaultPeriod(fault.id, command, frozenset(links), fault.targets, fault.at_us, end_us))
+        command, links = _read_fault(fault.text, trace.protocols.dialect, nodes)
+        if command is not None:
+            end_us = ends_us.get(fault.id, fault.at_us + model.active_duration_us(command))
+            periods.append(FaultPeriod(fault.id, command, links, fault.targets, fault.at_us, end_us))
     return periods
 
 
-def list_stops(trace: RunTrace, faults: list[FaultPeriod], node: NodeId, until_step: int) -> list[Stop]:
-    """Return the periods in which a process was stopped, one for each fault that kept it so."""
+@lru_cache(maxsize=256)  # one answer lists the faults many times
+def _read_fault(
+    text: str, dialect: Dialect, nodes: tuple[NodeId, ...]
+) -> tuple[model.Fault | None, frozenset[tuple[NodeId, NodeId]]]:
+    """Return the command of a lasting fault and its links, or None for any other command, such as `wipe`."""
+    try:
+        command = parse(text, dialect)
+    except UsageError:
+        return None, frozenset()  # a command of a later release, whose effect is unknown
+    if not isinstance(command, model.Fault):
+        return None, frozenset()
+    return command, frozenset(command.affected_links(Roster(nodes=nodes, voters=nodes[:_VOTERS_MAX])))
+
+
+def list_stops(
+    trace: RunTrace, faults: list[FaultPeriod], node: NodeId, since_us: Micros, until_step: int
+) -> list[Stop]:
+    """Return the periods since `since_us` in which a process was stopped, one for each fault that kept it so."""
     stops: list[Stop] = []
     for state, start_us, end_us in _list_stopped_states(trace, node, until_step):
+        if end_us + _AFTERMATH_US < since_us:
+            continue
         causes = [
             fault
             for fault in faults
@@ -88,7 +107,7 @@ def list_stops(trace: RunTrace, faults: list[FaultPeriod], node: NodeId, until_s
             # A real process needs some time to start again after the last fault has ended.
             is_extended = fault is last and end_us != FOREVER_US
             stops.append(Stop(node, state, fault.id, fault.start_us, end_us if is_extended else fault.end_us))
-    return stops + _list_unconfirmed_stops(faults, node, stops)
+    return [stop for stop in (*stops, *_list_unconfirmed_stops(faults, node, stops)) if stop.end_us >= since_us]
 
 
 def _list_stopped_states(trace: RunTrace, node: NodeId, until_step: int) -> Iterator[tuple[str, Micros, Micros]]:

@@ -12,7 +12,7 @@ from itertools import takewhile
 from typing import Final
 
 from cluster.causes.blockers import Blocker, ClockGain, Hindrance, Wait, add_strengths
-from cluster.causes.fault_periods import FaultPeriod, list_fault_periods, list_stops
+from cluster.causes.fault_periods import FaultPeriod, Stop, list_fault_periods, list_stops
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.commands import model
 from cluster.core.types import MS, Micros, NodeId
@@ -21,6 +21,7 @@ from cluster.telemetry.turns import LostMessage, Turn
 Link = tuple[NodeId, NodeId]  # sender, receiver
 
 _HEARTBEATS_PER_TIMEOUT: Final = 3  # the usual choice, in Raft and in failure detectors
+_RESUME_US: Final[Micros] = 100 * MS  # what a node does this soon after a pause can be due to the pause
 _REORDER_DELAY_US: Final[Micros] = 50 * MS  # the longest that `reorder` holds a message back
 _DISK_CAUSES: Final = {"hang": "hung disk", "fail": "failed disk", "full": "failed disk", "slow": "slow disk"}
 
@@ -41,7 +42,8 @@ class Conditions:
         self._until_step = until_step
         self._is_background = is_background
         self._messages: dict[NodeId, dict[NodeId, list[TracedMessage]]] = {}
-        self.faults = list_fault_periods(trace, until_step)
+        self._stops: dict[NodeId, list[Stop]] = {}
+        self.faults = list_fault_periods(trace, start_us, until_step)
 
     def build_wait(self, hindrances: Sequence[Hindrance]) -> Wait:
         """Return a wait without a timer, which lasted for the whole period."""
@@ -57,9 +59,11 @@ class Conditions:
 
     def list_stops(self, node: NodeId, *, is_total: bool = True) -> list[Hindrance]:
         """List the crashes and pauses of a node. Those of a waiting node are not total, since its timers stop too."""
+        if node not in self._stops:
+            self._stops[node] = list_stops(self._trace, self.faults, node, self.start_us - _RESUME_US, self._until_step)
         return [
             Hindrance(Blocker(stop.state, node, stop.fault), stop.start_us, stop.end_us, is_total=is_total)
-            for stop in list_stops(self._trace, self.faults, node, self._until_step)
+            for stop in self._stops[node]
         ]
 
     def list_slow_clocks(self, node: NodeId) -> list[Hindrance]:

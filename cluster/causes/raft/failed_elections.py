@@ -22,12 +22,14 @@ from cluster.commands import model
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import RequestVoteResponse
 from cluster.core.raft.quorum import majority
-from cluster.core.types import MS, Micros, NodeId
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.turns import Turn
 from cluster.text.phrases import format_count, join_words
 
 _VOTING_US: Final[Micros] = 50 * MS  # a healthy election takes a few milliseconds, even on a busy machine
 _USUAL_ROUNDS: Final = 2  # a healthy cluster needs one timeout to miss its leader, and may need one more to elect one
+# Only the end of a longer outage is weighed. An election would fit into it many times, so it shows what prevents one.
+_PERIOD_MAX_US: Final[Micros] = 5 * SECOND
 _CAMPAIGNING: Final = ("precandidate", "candidate")
 _NO_DISK: Final = ("hung disk", "failed disk")
 _SLOWING: Final = ("delay", "throttle", "slow disk", "fast clock", "slow clock")
@@ -55,7 +57,7 @@ class Elections:
         self._trace = trace
         self._voters = voters
         self._step = step
-        self._conditions = Conditions(trace, start_us, end_us, step)
+        self._conditions = Conditions(trace, max(start_us, end_us - _PERIOD_MAX_US), end_us, step)
         self._turns = _list_turns_since(trace, start_us, step)
         self._timeouts = [turn for turn in self._turns if is_election_timeout(turn)]
         self._timeout_us = max([ELECTION_TIMEOUT_US, *map(measure_timeout_us, self._timeouts)])
