@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Final, NamedTuple
 
-from cluster.causes.participants import is_node
+from cluster.causes.participants import is_node, sort_participants
 from cluster.causes.trace import RunTrace
 from cluster.commands import Command, Roster, model, parse
 from cluster.commands.dialect import Dialect
@@ -62,7 +62,7 @@ def list_fault_periods(trace: RunTrace, since_us: Micros, until_step: int) -> li
     for fault in starts.values():
         if ends_us.get(fault.id, FOREVER_US) + _AFTERMATH_US < since_us:
             continue
-        nodes = tuple(sorted(filter(is_node, {*trace.nodes, *fault.targets}), key=lambda node: (len(node), node)))
+        nodes = tuple(sort_participants(filter(is_node, {*trace.nodes, *fault.targets})))
         command, links = _read_fault(fault.text, trace.protocols.dialect, nodes)
         if command is not None:
             end_us = ends_us.get(fault.id, fault.at_us + model.active_duration_us(command))

@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.causes.blockers import Cause
-from cluster.causes.claims import Claim, InputHandled, InvariantViolated, MessageInput, Outage
+from cluster.causes.claims import Claim, InputHandled, InvariantViolated, Lack, MessageInput, Outage
 from cluster.causes.raft import entry_claims
+from cluster.causes.raft.acknowledgements import explain_missing_acks
 from cluster.causes.raft.claims import RaftEffects, RaftTimerInput, VoteCast
 from cluster.causes.raft.election_claims import TimerReset, VoteRejected
 from cluster.causes.raft.entries import list_entries_at_index
 from cluster.causes.raft.leader_loss import explain_step_down, explain_timeout
 from cluster.causes.raft.leader_terms import find_newest_term
-from cluster.causes.raft.outages import conclude_outage, explain_campaign, explain_election, explain_missing_acks
+from cluster.causes.raft.missing_leader import conclude_missing_leader, explain_campaign, explain_election
 from cluster.causes.raft.rendering import format_entry_range
 from cluster.causes.raft.rivals import describe_rivals
+from cluster.causes.raft.stalled_writes import conclude_stalled_writes
 from cluster.causes.raft.summaries import build_raft_effects
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import find_causing_turn
@@ -28,7 +30,8 @@ def conclude_raft(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
     """Return the conclusion of an answer about Raft, or none if the first claim says all that is known."""
     match chain:
         case [Outage() as outage, *_] | [InvariantViolated(), Outage() as outage, *_]:
-            return conclude_outage(trace, outage)
+            conclude = conclude_missing_leader if outage.lacks is Lack.LEADER else conclude_stalled_writes
+            return conclude(trace, outage)
     match chain[0]:
         case InputHandled(effects=RaftEffects() as effects) as handled:
             return _conclude_turn(trace, handled, effects, chain)

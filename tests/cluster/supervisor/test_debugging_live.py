@@ -96,6 +96,18 @@ async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
 
 
 @pytest.mark.exhaustive
+async def test_outage_is_explained_by_the_faults_that_leave_no_majority(debugger):
+    await debugger.execute_live("dup all 5%")
+    await debugger.execute_live("crash n1")
+    await debugger.execute_live("crash n2")
+    await debugger.run_until(lambda: find_running_leader(debugger.view) is None)
+    await debugger.execute_live("continue 1s")
+    answer = await debugger.execute_live("why no leader")
+    assert "too few nodes could reach each other: n1 was down (fault #2), and n2 was down" in answer.conclusion
+    assert answer.faults == (2, 3)
+
+
+@pytest.mark.exhaustive
 async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
     await debugger.execute_live("to AppendEntries")
     assert "still in flight" in (await debugger.execute_live("why")).text[0]

@@ -10,7 +10,7 @@ from itertools import groupby
 import pytest
 from msgspec.structs import replace
 
-from cluster.causes.claims import FaultStarted, InvariantViolated, TraceIncomplete
+from cluster.causes.claims import FaultStarted, InvariantViolated, Outage, TraceIncomplete
 from cluster.causes.detector.claims import PhiReading, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.causes.gossip.claims import RumourCoverage
 from cluster.causes.turn_queries import reports_of
@@ -18,6 +18,7 @@ from cluster.core.detect.events import VerdictChanged
 from cluster.core.types import MS, SECOND
 from cluster.session import rolling_trace
 from cluster.session.trace_reader import TraceReader
+from cluster.sim.branch import Branch
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.events import CheckStatusChanged, FreezeChanged, RumourLearned, SupervisorTick
@@ -38,7 +39,7 @@ from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.panes.live import phi
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
-from tui.modes.lab.questions import list_notable_questions
+from tui.modes.lab.questions import Question, ask_about_outage, list_notable_questions
 
 pytestmark = pytest.mark.exhaustive
 
@@ -387,3 +388,31 @@ async def test_previous_excerpt_is_not_shown_while_the_timeline_loads(monkeypatc
             assert "loading" in text_of(lab.app, part)
         may_read.set()
         await until(lab.pilot, lambda: "became leader" in lab.notice)
+
+
+@pytest.mark.parametrize(
+    ("faults", "topic"),
+    [
+        (["crash followers.1"], None),
+        (["crash leader,followers.1"], "no leader"),
+        (["disk followers hang"], "no writes"),
+    ],
+)
+def test_outage_question_fits_the_state_of_the_cluster(faults, topic):
+    branch = Branch("a", replace(RUN, nodes=3, clients=1, schedule=tuple(f"at 1 {fault}" for fault in faults)))
+    question = ask_about_outage(branch.step_views.view_at(branch.step_at(3 * SECOND)))
+    assert (question and question.topic) == topic
+    assert question is None or question.lead_s > 2, "the excerpt begins before the fault"
+
+
+async def test_outage_is_explained_before_the_latest_election(monkeypatch):
+    # The played run has no node states, from which the dashboard would see an outage.
+    question = Question("no leader", "why there is no leader", START_US + 13_100 * MS)
+    monkeypatch.setattr(why_key, "ask_about_outage", lambda view: question)
+    async with running_lab() as lab:
+        lab.play_until(14)
+        first, *causes = await lab.why()
+        assert isinstance(first, Outage)
+        assert not any(isinstance(claim, TraceIncomplete) for claim in causes)
+        await painted(lab.pilot)
+        assert "There has been no working leader" in text_of(lab.app, "debugger_why")

@@ -26,7 +26,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     traced = [node for node in branch.nodes if branch.trace.gap_at(node, step) is None]
     states = {node: lifelines.node_at_step(branch.trace, node, step) for node in branch.nodes}
     leaders = sorted(
-        (state.term, node, _is_stale_leader(state, states))
+        (state.term, node, is_stale_leader(state, states))
         for node, state in states.items()
         if node in traced and state.state in ("leader", "stale")
     )[::-1]
@@ -74,7 +74,7 @@ def _describe_missing_leader(branch: Branch, step: int, states: Mapping[NodeId, 
     return "no leader"
 
 
-def _is_stale_leader(leader: lifelines.NodeAtStep, states: Mapping[NodeId, lifelines.NodeAtStep]) -> bool:
+def is_stale_leader(leader: lifelines.NodeAtStep, states: Mapping[NodeId, lifelines.NodeAtStep]) -> bool:
     """Return whether a leader can no longer commit, because another leader or a majority has a later term."""
     return leader.state == "stale" or 2 * sum(node.term > leader.term for node in states.values()) > len(states)
 

@@ -6,8 +6,9 @@ It shows the leaders and any violation at the selected point in the run, and the
 from __future__ import annotations
 
 from cluster.causes.diagram_rows import HELD
+from cluster.causes.participants import is_node
 from tui.modes.debugger.panes import lifelines, selection
-from tui.modes.debugger.panes.cluster_state import render_violation
+from tui.modes.debugger.panes.cluster_state import is_stale_leader, render_violation
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit
@@ -17,13 +18,15 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
     step = selection.selected_step(view, ui)
     parts: list[Span] = []
-    for node in branch.nodes:
-        state = lifelines.node_at_step(branch.trace, node, step)
+    states = {node: lifelines.node_at_step(branch.trace, node, step) for node in filter(is_node, branch.nodes)}
+    for node, state in states.items():
+        if state.state not in ("leader", "stale"):
+            continue
         name = branch.trace.protocols.name_servers(node)
-        if state.state == "leader":
-            parts.append((f"{name} leads" + (f" term {state.term}" if state.term else ""), "leader"))
-        elif state.state == "stale":
+        if is_stale_leader(state, states):
             parts.append((f"{name} is a stale leader", "stale"))
+        else:
+            parts.append((f"{name} leads" + (f" term {state.term}" if state.term else ""), "leader"))
     if waiting := sum(len(row.messages) for row in branch.rows if row.kind == HELD):
         parts.append((f"‖ {count(waiting, 'message')} waiting", "warn"))
     parts += render_violation(branch, step) or [

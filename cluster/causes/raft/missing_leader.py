@@ -1,0 +1,158 @@
+"""Explains why a Raft cluster has no leader, or had none until an election.
+
+A cluster has no working leader if the leader of its highest term has crashed or stepped down, is paused, cannot write
+to disk, or is cut off from a majority. The explanation has two parts: how that leader was lost (`leader_loss`), and
+what has held up the elections since (`failed_elections`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.causes.blockers import (
+    Cause,
+    Hindrance,
+    Wait,
+    capitalize_unless_node,
+    describe_blockers,
+    find_blockers,
+)
+from cluster.causes.claims import Lack, Outage
+from cluster.causes.gossip.rendering import format_duration
+from cluster.causes.hindrances import Conditions
+from cluster.causes.raft.failed_elections import Elections, describe_no_majority, find_lost_majority
+from cluster.causes.raft.leader_loss import explain_lost_leader
+from cluster.causes.raft.leader_terms import (
+    LeaderTerm,
+    find_newest_term,
+    list_candidacies,
+    list_voters,
+)
+from cluster.causes.trace import RunTrace
+from cluster.core.raft.quorum import majority
+from cluster.core.types import MS, Micros
+from cluster.telemetry.turns import Turn
+
+
+def conclude_missing_leader(trace: RunTrace, outage: Outage) -> Cause:
+    """State how long there has been no leader, and why."""
+    step = outage.last_step
+    term = find_newest_term(trace, step)
+    cause = explain_missing_leader(trace, term, outage)
+    lack = name_lack(term)
+    start_us = _find_outage_start_us(trace, term, step, outage.at_us)
+    duration = "" if start_us is None else format_duration(outage.at_us - start_us)
+    if outage.is_over:
+        newest = find_newest_term(trace, outage.step)
+        assert newest is not None, "the outage ended with an election"
+        before = f"Before that, there was {lack} for {duration}" if duration else "It was elected"
+        return cause.within(f"{newest.leader} is the leader of term {newest.term}. {before}")
+    return cause.within(f"there has been {lack} for {duration}" if duration else f"there is {lack}")
+
+
+def name_lack(term: LeaderTerm | None) -> str:
+    return "no working leader" if term is not None and term.end is None else "no leader"
+
+
+def explain_missing_leader(trace: RunTrace, term: LeaderTerm | None, outage: Outage) -> Cause:
+    """Return the end of a sentence about a missing leader, from ` because` on, and the sentences after it."""
+    step = outage.last_step
+    at_us = outage.at_us
+    voters = list_voters(trace, "" if term is None else term.leader, step)
+    # A leader keeps its role while only the disks of its followers hang.
+    own_disk = [] if term is None else Conditions(trace, at_us, at_us, step).list_disk_faults(term.leader, 0)
+    counts_disks = outage.lacks is Lack.WRITES or any(each.is_total and each.end_us > at_us for each in own_disk)
+    if blockers := find_lost_majority(trace, voters, step, at_us, counts_disks=counts_disks):
+        return describe_no_majority(blockers).within(" because ")
+    return explain_campaign(trace, term, step, at_us, shows_progress=not outage.is_over)
+
+
+def explain_campaign(
+    trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros, *, shows_progress: bool = False
+) -> Cause:
+    """Return the end of a sentence about elections that are under way, with what has held them up first."""
+    loss = _explain_leader_change(trace, term, step, at_us)
+    elections = _list_elections(trace, term, step, at_us)
+    delay = Cause() if elections is None else elections.explain_delay(loss.faults)
+    if delay.text and loss.faults and loss.faults <= delay.faults:
+        return delay.within(" because ")
+    if delay.text:
+        return delay.within(" because ").then(". The outage began because ", loss)
+    progress = elections.describe_progress() if elections is not None and shows_progress else ""
+    return _give_as_cause(loss).then(". ", Cause(capitalize_unless_node(progress)))
+
+
+def explain_election(trace: RunTrace, won: Turn) -> Cause:
+    """Return the end of a sentence about an election that was won, with the loss of the last leader first."""
+    term = find_newest_term(trace, won.step - 1)
+    loss = _explain_leader_change(trace, term, won.step, won.at_us)
+    elections = _list_elections(trace, term, won.step, won.at_us)
+    delay = Cause() if elections is None else elections.explain_delay(loss.faults, is_won=True)
+    if delay.faults and delay.faults <= loss.faults:
+        return _give_as_cause(loss).within("", ". That also held up the election")
+    return _give_as_cause(loss).then(". Then ", delay)
+
+
+def _give_as_cause(cause: Cause) -> Cause:
+    return cause.within(" because ") if cause.text else Cause("; the trace does not show why")
+
+
+def _explain_leader_change(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Cause:
+    """Say why the leader of `term` no longer leads at `step`. Return an empty cause if the trace does not show it."""
+    if term is None:
+        is_whole = not any(trace.find_gap(node, 0, step) for node in trace.nodes)
+        return Cause("the cluster had just started") if is_whole else Cause()
+    if trace.find_gap(term.leader, term.elected.step, step if term.end is None else term.end.step):
+        return Cause()
+    if (cause := explain_lost_leader(trace, term, step)).text:
+        return cause
+    blockers = [each.blocker for each in find_disabling_blockers(trace, term, step, at_us)]
+    return describe_blockers(blockers, f"{term.leader}'s traffic with a majority")
+
+
+def _list_elections(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Elections | None:
+    """Return the elections since the leader of `term` was lost, or None if the trace does not show when that was."""
+    start_us = _find_outage_start_us(trace, term, step, at_us)
+    candidacies = [] if term is None else list_candidacies(trace, term.term, step)
+    starts_us = [turn.at_us for turn in candidacies[:1]] + ([] if start_us is None else [start_us])
+    if not starts_us:
+        return None
+    voters = list_voters(trace, "" if term is None else term.leader, step)
+    return Elections(trace, voters, 0 if term is None else term.term, min(starts_us), step, at_us)
+
+
+def _find_outage_start_us(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Micros | None:
+    """Return when the leader of `term` became unable to lead, or None if it never did, or the trace began later."""
+    if term is None:
+        is_whole = not any(trace.find_gap(node, 0, step) for node in trace.nodes)
+        return trace.turns[0].at_us if is_whole else None
+    end_step, end_us = (step, at_us) if term.end is None else (term.end.step, term.end.at_us)
+    # A leader that has been paused steps down just after it resumes.
+    starts_us = [each.start_us for each in find_disabling_blockers(trace, term, end_step, end_us, margin_us=MS)]
+    if not starts_us:
+        return None if term.end is None else end_us
+    return max(term.elected.at_us, *starts_us)
+
+
+def find_disabling_blockers(
+    trace: RunTrace, term: LeaderTerm, step: int, at_us: Micros, margin_us: Micros = 0
+) -> list[Hindrance]:
+    """Find what entirely keeps a leader from working at a time, or did until `margin_us` before it."""
+    conditions = Conditions(trace, at_us, at_us + 1, step)
+
+    def keep_total(hindrances: Sequence[Hindrance]) -> list[Hindrance]:
+        return [each for each in hindrances if each.is_total and each.start_us <= at_us < each.end_us + margin_us]
+
+    own = keep_total([*conditions.list_stops(term.leader), *conditions.list_disk_faults(term.leader, 0)])
+    voters = list_voters(trace, term.leader, step)
+    peers = [voter for voter in voters if voter != term.leader]
+    routes = []
+    for peer in peers:
+        hindrances = conditions.list_losses([(term.leader, peer), (peer, term.leader)])
+        hindrances += [*conditions.list_stops(peer), *conditions.list_disk_faults(peer, 0)]
+        routes.append([*own, *keep_total(hindrances)])
+    if not peers:
+        return own
+    waits = [Wait(at_us, at_us + 1, [each._replace(end_us=at_us + 1) for each in route]) for route in routes]
+    causes = find_blockers(waits, len(peers) - majority(len(voters)) + 1 + (term.leader in voters)).causes
+    return list({each.blocker: each for route in routes for each in route if each.blocker in causes}.values())
