@@ -216,12 +216,14 @@ def find_blockers(waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NE
     )
 
 
-def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[float, bool, Micros]:
+def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[float, bool, bool, Micros]:
     """Return a sort key that is lowest for the weakest fault and, among equals, for the one that came last."""
     hindrances = [each for wait in waits for each in wait.hindrances if each.blocker.origin == origin]
     share = sum(wait.share_of({origin}) for wait in waits) / len(waits)
     start_us = min((each.start_us for each in hindrances), default=waits[0].end_us)
-    return round(share, 2), any(each.is_total for each in hindrances), -start_us
+    # In a state that lasts, a node that is down matters more than its links. A timer is set off by what came first.
+    is_down = not waits[0].limit_us and any(each.blocker.cause == "down" for each in hindrances)
+    return round(share, 2), any(each.is_total for each in hindrances), is_down, -start_us
 
 
 # ---- wording ---------------------------------------------------------------------------------------------------------
@@ -234,7 +236,7 @@ def describe_blockers(blockers: Iterable[Blocker], messages: str) -> Cause:
         # Network faults of one kind share a clause, because it does not say which links each of them affects.
         groups.setdefault((blocker.cause, blocker.fault if blocker.node else 0), set()).add(blocker)
     cause = Cause()
-    for (kind, _), group in groups.items():
+    for position, ((kind, _), group) in enumerate(groups.items(), start=1):
         faults = frozenset([blocker.fault for blocker in group if blocker.fault])
         if kind in _NETWORK_TEXTS:
             text = f"{_NETWORK_TEXTS[kind][len(faults) > 1].format(fault=_cite(faults))} {messages}"
@@ -242,7 +244,7 @@ def describe_blockers(blockers: Iterable[Blocker], messages: str) -> Cause:
         else:
             nodes = join_words(sorted_by_number(blocker.node for blocker in group))
             text = _NODE_TEXTS[kind][len(group) > 1].format(nodes=nodes, fault=_cite(faults))
-        cause = cause.then(", and ", Cause(text, faults))
+        cause = cause.then(", and " if position == len(groups) else ", ", Cause(text, faults))
     return cause
 
 

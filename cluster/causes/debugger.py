@@ -331,6 +331,8 @@ class ReadOnlyDebugger(Generic[RunT]):
         since = f" after step {self.step:,}" if self.step else ""
         text = f"no match for '{pattern.text}'{since} (the run ends at step {self.run.steps_available:,})"
         earlier = next(self.find_matches(pattern, from_start=True), None) if self.step else None
+        if earlier is not None and earlier.step > self.step:  # `to` stops before a message, where it already is
+            return f"{text}, except in the very next step: use 'step'"
         return text if earlier is None else f"{text}; the first match is at step {earlier.step:,}"
 
     # ---- questions ----------------------------------------------------------------------------------------------

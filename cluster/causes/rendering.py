@@ -265,7 +265,7 @@ def _render_invariant_violated(claim: claims.InvariantViolated) -> str:
 @render.register
 def _render_outage(claim: claims.Outage) -> str:
     if claim.lacks is claims.Lack.LEADER:
-        return "a leader is elected" if claim.is_over else "no leader can commit"
+        return "a leader is elected" if claim.is_over else "the cluster has no working leader"
     return "a write is committed" if claim.is_over else "no write is being committed"
 
 

@@ -20,10 +20,10 @@ from cluster.causes.raft.summaries import is_election_timeout
 from cluster.causes.trace import RunTrace
 from cluster.commands import model
 from cluster.core.effects import FromPeer
-from cluster.core.raft.messages import RequestVoteResponse
+from cluster.core.raft.messages import RequestVote, RequestVoteResponse
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.telemetry.turns import Turn
+from cluster.telemetry.turns import LostMessage, Turn
 from cluster.text.phrases import format_count, join_words
 
 _VOTING_US: Final[Micros] = 50 * MS  # a healthy election takes a few milliseconds, even on a busy machine
@@ -31,21 +31,25 @@ _USUAL_ROUNDS: Final = 2  # a healthy cluster needs one timeout to miss its lead
 # Only the end of a longer outage is weighed. An election would fit into it many times, so it shows what prevents one.
 _PERIOD_MAX_US: Final[Micros] = 5 * SECOND
 _CAMPAIGNING: Final = ("precandidate", "candidate")
+_STOPPED: Final = ("down", "paused")
 _NO_DISK: Final = ("hung disk", "failed disk")
 _SLOWING: Final = ("delay", "throttle", "slow disk", "fast clock", "slow clock")
 _CANDIDATE_ONLY: Final = ("slow clock", "fast clock")
 
 
-def describe_no_majority(blockers: Sequence[Blocker]) -> Cause:
-    """Return a clause such as `too few nodes could reach each other: n1 and n2 were down (fault #1)`."""
+def describe_no_majority(trace: RunTrace, voters: Sequence[NodeId], blockers: Sequence[Blocker]) -> Cause:
+    """Return a clause such as `too few nodes were running: n1 and n2 were down (fault #1)`."""
     kinds = {blocker.cause for blocker in blockers}
-    if kinds.isdisjoint(_NO_DISK):
-        lack = "reach each other"
+    if kinds.issubset(_STOPPED):
+        lack = "were running"
+    elif kinds.isdisjoint(_NO_DISK):
+        lack = "could reach each other"
     elif kinds.issubset(_NO_DISK):
-        lack = "write to disk"
+        lack = "could write to disk"
     else:
-        lack = "reach each other and write to disk"
-    return describe_blockers(blockers, "their traffic").within(f"too few nodes could {lack}: ")
+        lack = "could reach each other and write to disk"
+    nodes = "nodes" if set(voters) >= set(trace.nodes) else f"of the voters ({', '.join(voters)})"
+    return describe_blockers(blockers, "traffic").within(f"too few {nodes} {lack}: ")
 
 
 class Elections:
@@ -63,7 +67,7 @@ class Elections:
         self._timeout_us = max([ELECTION_TIMEOUT_US, *map(measure_timeout_us, self._timeouts)])
         self._candidacies = list_candidacies(trace, term, step)
         self._terms = {trace.int_value(turn.node, "term", turn.step) for turn in self._candidacies}
-        self._running = [node for node in voters if trace.process_state(node, step) not in ("down", "paused")]
+        self._running = [node for node in voters if trace.process_state(node, step) not in _STOPPED]
         self._logs = {
             node: (trace.int_value(node, "last_term", step), trace.int_value(node, "last_index", step))
             for node in voters
@@ -77,7 +81,7 @@ class Elections:
         conditions = self._conditions
         is_voting_slow = any(conditions.end_us - turn.at_us > _VOTING_US for turn in self._candidacies)
         if not is_voting_slow and conditions.end_us - conditions.start_us <= self._timeout_us:
-            return self._describe_split_vote()
+            return self._describe_lost_votes()
         wait = conditions.build_wait(self._list_hindrances())
         blockers = find_blockers([wait._replace(weigh=partial(_weigh_best_candidate, self._logs))]).causes
         kinds = {blocker.cause for blocker in blockers}
@@ -85,8 +89,10 @@ class Elections:
         if "slow clock" in kinds:
             return self._describe_idle_candidates(news)
         if kinds.isdisjoint(_SLOWING):
-            return describe_no_majority(blockers) if blockers else self._describe_split_vote()
-        split = self._describe_split_vote()
+            return (
+                describe_no_majority(self._trace, self._voters, blockers) if blockers else self._describe_lost_votes()
+            )
+        split = self._describe_lost_votes()
         is_usual = split.text or conditions.end_us - conditions.start_us <= _USUAL_ROUNDS * self._timeout_us
         if is_won and is_usual and not any(map(self._is_late_vote, self._turns)):
             return split  # votes that were slow, but in time, only changed when the winner was elected
@@ -100,13 +106,19 @@ class Elections:
         has_gap = any(self._trace.find_gap(node, self._step, self._step) for node in self._running)
         # The followers of a leader that steps down may have timed out just before.
         turns = _list_turns_since(self._trace, self._conditions.start_us - self._timeout_us, self._step)
-        return "" if has_gap or any(map(is_election_timeout, turns)) else "no election timer has expired yet"
+        if has_gap or any(map(is_election_timeout, turns)):
+            return ""
+        if self._conditions.end_us - self._conditions.start_us <= self._timeout_us:
+            return "no election timer has expired yet"
+        recent = _list_turns_since(self._trace, self._conditions.end_us - self._timeout_us, self._step)
+        is_heard = any(turn.change("leader_heard_us") for turn in recent)
+        return "the followers still hear from it, so none starts an election" if is_heard else ""
 
     def _list_hindrances(self) -> list[Hindrance]:
         """List the hindrances. A delay has the share of the election timeout that it takes up as its strength."""
         conditions = self._conditions
         links = [(node, peer) for node in self._voters for peer in self._voters if peer != node]
-        hindrances = conditions.list_losses(links)
+        hindrances = [each for each in conditions.list_losses(links) if each.blocker.cause != "dropped"]
         for node in self._voters:
             hindrances += conditions.list_stops(node)
             hindrances += conditions.list_disk_faults(node, self._timeout_us)
@@ -122,7 +134,13 @@ class Elections:
                     hindrances.append(Hindrance(blocker, fault.start_us, fault.end_us, 1 - 1 / fault.command.factor))
         return hindrances
 
-    def _describe_split_vote(self) -> Cause:
+    def _describe_lost_votes(self) -> Cause:
+        """Say how an election failed although the cluster could have held it, if it did."""
+        for sent in (sent for turn in self._turns for sent in turn.sent if _is_about_votes(sent.message)):
+            message = self._trace.find_message(sent.number)
+            lost = None if message is None else self._trace.message_outcome(message, self._step)
+            if isinstance(lost, LostMessage) and lost.cause == "dropped":
+                return Cause(f"the user dropped {sent.sender}'s {sent.kind} to {sent.receiver}")
         # The newest election may yet be won, or just has been.
         term, rivals = find_split_vote(self._turns, {max(self._terms, default=-1)})
         return Cause(f"{join_words(rivals)} split the vote in term {term}") if rivals else Cause()
@@ -170,6 +188,10 @@ class Elections:
         return role == "precandidate" or (role == "candidate" and vote.term < term)
 
 
+def _is_about_votes(message: object) -> bool:
+    return isinstance(message, RequestVote | RequestVoteResponse)
+
+
 def _list_turns_since(trace: RunTrace, start_us: Micros, step: int) -> list[Turn]:
     turns = []
     for turn in reversed(trace.turns_within(0, step)):
@@ -200,18 +222,14 @@ def _weigh_best_candidate(logs: Mapping[NodeId, tuple[int, int]], hindrances: Se
 
 
 def find_lost_majority(
-    trace: RunTrace, voters: Sequence[NodeId], step: int, at_us: Micros, *, counts_disks: bool
+    trace: RunTrace, voters: Sequence[NodeId], start_us: Micros, step: int, at_us: Micros, *, counts_disks: bool
 ) -> tuple[Blocker, ...]:
-    """Find the blockers that have left no majority at all for a whole election timeout up to `at_us`, if any.
-
-    They would have deposed any leader, so it does not matter how the last one was lost.
-    """
-    start_us = at_us - ELECTION_TIMEOUT_US
+    """Find the blockers that have left no majority at all from `start_us` until `at_us`, if any."""
     conditions = Conditions(trace, start_us, at_us, step)
     hindrances = conditions.list_losses([(node, peer) for node in voters for peer in voters if peer != node])
     for node in voters:
         hindrances += conditions.list_stops(node)
         hindrances += conditions.list_disk_faults(node, 0) if counts_disks else ()
-    lasting = [each for each in hindrances if each.is_total and each.start_us <= start_us and each.end_us >= at_us]
+    lasting = [each for each in hindrances if each.is_total and each.start_us <= start_us and each.end_us > at_us]
     weigh = partial(_weigh_best_candidate, dict.fromkeys(voters, (0, 0)))
-    return find_blockers([Wait(start_us, at_us, lasting, weigh=weigh)]).causes
+    return find_blockers([Wait(start_us, at_us + 1, lasting, weigh=weigh)]).causes

@@ -63,7 +63,10 @@ def explain_lost_leader(trace: RunTrace, term: LeaderTerm, step: int) -> Cause:
         cause = _explain_silence(trace, term, timeout, followers, majority(len(voters)))
         if cause.faults:
             return cause
-    return explain_timeout(trace, term, timeout)
+    cause = explain_timeout(trace, term, timeout)
+    if timeout is candidacy and cause.text and (term.end is None or term.end.step > candidacy.step):
+        return cause.within(f"{timeout.node} began a newer term without a pre-vote when it lost {term.leader}: ")
+    return cause
 
 
 def _starts_campaign(turn: Turn) -> bool:
@@ -175,7 +178,7 @@ def explain_step_down(trace: RunTrace, step_down: Turn, link_word: str = "when")
         term = find_newest_term(trace, elected.step) if isinstance(elected, Turn) else None
         if term is None or term.leader != step_down.node:
             return cause
-        return cause.then(". A new term began because ", explain_lost_leader(trace, term, step_down.step - 1))
+        return cause.then(". That was because ", explain_lost_leader(trace, term, step_down.step - 1))
     if reason.code is RoleEvent.QUORUM_LOST:
         return _explain_lost_quorum(trace, step_down, reason).within(f"{event} {link_word} ")
     if reason.code is RoleEvent.STORAGE_STALLED:

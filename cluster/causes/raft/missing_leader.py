@@ -1,7 +1,7 @@
 """Explains why a Raft cluster has no leader, or had none until an election.
 
-A cluster has no working leader if the leader of its highest term has crashed or stepped down, is paused, cannot write
-to disk, or is cut off from a majority. The explanation has two parts: how that leader was lost (`leader_loss`), and
+A cluster has no working leader if the leader of its highest term has crashed or stepped down, is paused, or cannot
+reach a majority of working disks. The explanation has two parts: how that leader was lost (`leader_loss`), and
 what has held up the elections since (`failed_elections`).
 """
 
@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.causes.blockers import (
+    Blocker,
     Cause,
     Hindrance,
     Wait,
@@ -21,13 +22,14 @@ from cluster.causes.claims import Lack, Outage
 from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.hindrances import Conditions
 from cluster.causes.raft.failed_elections import Elections, describe_no_majority, find_lost_majority
-from cluster.causes.raft.leader_loss import explain_lost_leader
+from cluster.causes.raft.leader_loss import ELECTION_TIMEOUT_US, explain_lost_leader
 from cluster.causes.raft.leader_terms import (
     LeaderTerm,
     find_newest_term,
     list_candidacies,
     list_voters,
 )
+from cluster.causes.raft.summaries import is_election_timeout
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, Micros
@@ -38,10 +40,15 @@ def conclude_missing_leader(trace: RunTrace, outage: Outage) -> Cause:
     """State how long there has been no leader, and why."""
     step = outage.last_step
     term = find_newest_term(trace, step)
+    is_working = term is not None and term.end is None and not find_disabling_blockers(trace, term, step, outage.at_us)
+    if term is not None and is_working and not outage.is_over:
+        disk = describe_blockers(find_own_disk_faults(trace, term, step, outage.at_us), "")
+        return disk.within(f"{term.leader} still leads, but will step down unless it can write to disk again: ")
     cause = explain_missing_leader(trace, term, outage)
     lack = name_lack(term)
     start_us = _find_outage_start_us(trace, term, step, outage.at_us)
-    duration = "" if start_us is None else format_duration(outage.at_us - start_us)
+    is_measurable = start_us is not None and outage.at_us - start_us >= MS
+    duration = format_duration(outage.at_us - (start_us or 0)) if is_measurable else ""
     if outage.is_over:
         newest = find_newest_term(trace, outage.step)
         assert newest is not None, "the outage ended with an election"
@@ -60,18 +67,24 @@ def explain_missing_leader(trace: RunTrace, term: LeaderTerm | None, outage: Out
     at_us = outage.at_us
     voters = list_voters(trace, "" if term is None else term.leader, step)
     # A leader keeps its role while only the disks of its followers hang.
-    own_disk = [] if term is None else Conditions(trace, at_us, at_us, step).list_disk_faults(term.leader, 0)
-    counts_disks = outage.lacks is Lack.WRITES or any(each.is_total and each.end_us > at_us for each in own_disk)
-    if blockers := find_lost_majority(trace, voters, step, at_us, counts_disks=counts_disks):
-        return describe_no_majority(blockers).within(" because ")
-    return explain_campaign(trace, term, step, at_us, shows_progress=not outage.is_over)
+    counts_disks = outage.lacks is Lack.WRITES or bool(term and find_own_disk_faults(trace, term, step, at_us))
+    # What has left no majority for a whole timeout would have deposed any leader, however the last one was lost.
+    if blockers := find_lost_majority(
+        trace, voters, at_us - ELECTION_TIMEOUT_US, step, at_us, counts_disks=counts_disks
+    ):
+        return describe_no_majority(trace, voters, blockers).within(" because ")
+    cause = explain_campaign(trace, term, step, at_us, shows_progress=not outage.is_over)
+    blockers = find_lost_majority(trace, voters, at_us, step, at_us, counts_disks=counts_disks)
+    no_majority = describe_no_majority(trace, voters, blockers)
+    # If the same faults also prevent any election, that says more than how the leader was lost.
+    return no_majority.within(" because ") if blockers and no_majority.faults == cause.faults else cause
 
 
 def explain_campaign(
     trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros, *, shows_progress: bool = False
 ) -> Cause:
     """Return the end of a sentence about elections that are under way, with what has held them up first."""
-    loss = _explain_leader_change(trace, term, step, at_us)
+    loss = explain_leader_change(trace, term, step, at_us)
     elections = _list_elections(trace, term, step, at_us)
     delay = Cause() if elections is None else elections.explain_delay(loss.faults)
     if delay.text and loss.faults and loss.faults <= delay.faults:
@@ -85,11 +98,11 @@ def explain_campaign(
 def explain_election(trace: RunTrace, won: Turn) -> Cause:
     """Return the end of a sentence about an election that was won, with the loss of the last leader first."""
     term = find_newest_term(trace, won.step - 1)
-    loss = _explain_leader_change(trace, term, won.step, won.at_us)
+    loss = explain_leader_change(trace, term, won.step, won.at_us)
     elections = _list_elections(trace, term, won.step, won.at_us)
     delay = Cause() if elections is None else elections.explain_delay(loss.faults, is_won=True)
-    if delay.faults and delay.faults <= loss.faults:
-        return _give_as_cause(loss).within("", ". That also held up the election")
+    if loss.faults and loss.faults <= delay.faults:
+        return delay.within(" after an outage in which ")
     return _give_as_cause(loss).then(". Then ", delay)
 
 
@@ -97,7 +110,7 @@ def _give_as_cause(cause: Cause) -> Cause:
     return cause.within(" because ") if cause.text else Cause("; the trace does not show why")
 
 
-def _explain_leader_change(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Cause:
+def explain_leader_change(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: Micros) -> Cause:
     """Say why the leader of `term` no longer leads at `step`. Return an empty cause if the trace does not show it."""
     if term is None:
         is_whole = not any(trace.find_gap(node, 0, step) for node in trace.nodes)
@@ -114,7 +127,9 @@ def _list_elections(trace: RunTrace, term: LeaderTerm | None, step: int, at_us: 
     """Return the elections since the leader of `term` was lost, or None if the trace does not show when that was."""
     start_us = _find_outage_start_us(trace, term, step, at_us)
     candidacies = [] if term is None else list_candidacies(trace, term.term, step)
-    starts_us = [turn.at_us for turn in candidacies[:1]] + ([] if start_us is None else [start_us])
+    # Without PreVote, a node that is cut off begins new terms while the others still have their leader.
+    starts_us = [turn.at_us for turn in candidacies[:1] if start_us is None or not is_election_timeout(turn)]
+    starts_us += [] if start_us is None else [start_us]
     if not starts_us:
         return None
     voters = list_voters(trace, "" if term is None else term.leader, step)
@@ -143,16 +158,19 @@ def find_disabling_blockers(
     def keep_total(hindrances: Sequence[Hindrance]) -> list[Hindrance]:
         return [each for each in hindrances if each.is_total and each.start_us <= at_us < each.end_us + margin_us]
 
-    own = keep_total([*conditions.list_stops(term.leader), *conditions.list_disk_faults(term.leader, 0)])
+    own = keep_total(conditions.list_stops(term.leader))
     voters = list_voters(trace, term.leader, step)
-    peers = [voter for voter in voters if voter != term.leader]
     routes = []
-    for peer in peers:
-        hindrances = conditions.list_losses([(term.leader, peer), (peer, term.leader)])
-        hindrances += [*conditions.list_stops(peer), *conditions.list_disk_faults(peer, 0)]
+    for voter in voters:
+        hindrances = conditions.list_losses([(term.leader, voter), (voter, term.leader)])
+        hindrances += [*conditions.list_stops(voter), *conditions.list_disk_faults(voter, 0)]
         routes.append([*own, *keep_total(hindrances)])
-    if not peers:
-        return own
     waits = [Wait(at_us, at_us + 1, [each._replace(end_us=at_us + 1) for each in route]) for route in routes]
-    causes = find_blockers(waits, len(peers) - majority(len(voters)) + 1 + (term.leader in voters)).causes
+    causes = find_blockers(waits, len(voters) - majority(len(voters)) + 1).causes
     return list({each.blocker: each for route in routes for each in route if each.blocker in causes}.values())
+
+
+def find_own_disk_faults(trace: RunTrace, term: LeaderTerm, step: int, at_us: Micros) -> list[Blocker]:
+    """Find what keeps a leader from writing to its own disk. It commits on its followers' disks until it steps down."""
+    hindrances = Conditions(trace, at_us, at_us, step).list_disk_faults(term.leader, 0)
+    return [each.blocker for each in hindrances if each.is_total and each.end_us > at_us]

@@ -1,6 +1,6 @@
 """Finds the outage that the debugger's `why no leader` or `why no writes` is about, and lists its evidence.
 
-If a question comes when there is no outage, it is about the last one.
+If a question comes when there is no outage, it is about the last one. Clients that send nothing are not an outage.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from cluster.causes.raft.leader_terms import (
     list_candidacies,
     list_voters,
 )
-from cluster.causes.raft.missing_leader import find_disabling_blockers
-from cluster.causes.raft.stalled_writes import STALL_MIN_US, list_write_commits
+from cluster.causes.raft.missing_leader import find_disabling_blockers, find_own_disk_faults
+from cluster.causes.raft.stalled_writes import STALL_MIN_US, is_idle, list_write_commits
 from cluster.causes.raft.summaries import build_node_status
 from cluster.causes.silence import gap_claims
 from cluster.causes.trace import RunTrace
@@ -53,15 +53,29 @@ def _find_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Outa
     if term is None or term.end is not None or find_disabling_blockers(trace, term, step, at_us):
         return Outage(step, lacks, at_us, is_over=False)
     if lacks is Lack.LEADER:
+        if find_own_disk_faults(trace, term, step, at_us):
+            return Outage(step, lacks, at_us, is_over=False)
         elected = term.elected
         return None if elected.input_kind == TRACE_STARTED else Outage(elected.step, lacks, elected.at_us, is_over=True)
     commits = list_write_commits(trace, step)
-    if not commits or at_us - commits[-1].at_us >= STALL_MIN_US:
-        return Outage(step, lacks, at_us, is_over=False)
+    present = Outage(step, lacks, at_us, is_over=False)
+    is_quiet = not commits or at_us - commits[-1].at_us >= STALL_MIN_US
+    if is_quiet and not is_idle(trace, present):
+        return present
     for earlier, later in reversed(list(pairwise(commits))):
-        if later.at_us - earlier.at_us >= ELECTION_TIMEOUT_US or _is_across_terms(trace, earlier, later):
-            return Outage(later.step, lacks, later.at_us, is_over=True)
-    return None
+        past = Outage(later.step, lacks, later.at_us, is_over=True)
+        is_long = later.at_us - earlier.at_us >= ELECTION_TIMEOUT_US
+        if _is_across_terms(trace, earlier, later) or (is_long and _had_waiting_entry(trace, earlier, later)):
+            return past
+    return present if is_quiet else None
+
+
+def _had_waiting_entry(trace: RunTrace, earlier: Turn, later: Turn) -> bool:
+    """Check whether a leader had an entry to commit for much of the time between two commits."""
+    middle = trace.turns_within(earlier.step - 1, later.step)
+    step = [turn for turn in middle if turn.at_us <= later.at_us - STALL_MIN_US][-1].step
+    has_pause = trace.process_state(later.node, later.step - 1) == "paused"
+    return has_pause or trace.int_value(later.node, "last_index", step) > trace.int_value(later.node, "commit", step)
 
 
 def _is_across_terms(trace: RunTrace, earlier: Turn, later: Turn) -> bool:

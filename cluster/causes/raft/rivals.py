@@ -28,7 +28,7 @@ def describe_rivals(trace: RunTrace, winner: NodeId, since_step: int, won_step: 
     timeouts = {turn.node: turn for turn in turns if is_election_timeout(turn)}
     own = timeouts.pop(winner, None)
     running = (node for node in trace.nodes if trace.process_state(node, won_step) != "down")
-    if own is None or any(trace.find_gap(node, since_step, won_step) for node in running):
+    if own is None or len(trace.nodes) == 1 or any(trace.find_gap(node, since_step, won_step) for node in running):
         return ""
     if not timeouts:
         return f". {winner} timed out first"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import Final
 
 from cluster.causes.blockers import (
@@ -19,11 +20,15 @@ from cluster.causes.raft.leader_terms import (
 )
 from cluster.causes.raft.missing_leader import (
     explain_election,
+    explain_leader_change,
     explain_missing_leader,
     find_disabling_blockers,
     name_lack,
 )
+from cluster.causes.raft.summaries import client_requests
 from cluster.causes.trace import RunTrace
+from cluster.core.effects import OperatorCommand
+from cluster.core.kv.ops import Get
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
@@ -34,36 +39,54 @@ STALL_MIN_US: Final[Micros] = 100 * MS
 
 def conclude_stalled_writes(trace: RunTrace, outage: Outage) -> Cause:
     """State how long no write has been committed, and why."""
-    step = outage.last_step
-    commits = list_write_commits(trace, step)
-    start_us = commits[-1].at_us if commits else trace.turns[0].at_us
-    duration = format_duration(outage.at_us - start_us)
-    if not commits and any(trace.find_gap(node, 0, step) for node in trace.nodes):
+    last = _find_last_commit(trace, outage)
+    duration = format_duration(outage.at_us - (last or trace.turns[0]).at_us)
+    if last is None and any(trace.find_gap(node, 0, outage.step) for node in trace.nodes):
         duration = f"at least {duration}"
-    cause = _explain_stalled_writes(trace, start_us, step, outage)
+    cause = _explain_stalled_writes(trace, outage)
+    if not cause.text:
+        cause = Cause(" because no client has sent one to the leader")
     if outage.is_over:
-        return cause.within(f"writes are being committed again. Before that, none was for {duration}")
+        return cause.within(f"writes have resumed after a gap of {duration}")
     return cause.within(f"no write has been committed for {duration}")
 
 
-def _explain_stalled_writes(trace: RunTrace, start_us: Micros, step: int, outage: Outage) -> Cause:
+def is_idle(trace: RunTrace, outage: Outage) -> bool:
+    """Check whether writes are missing only because no client has sent any."""
+    return not _explain_stalled_writes(trace, outage).text
+
+
+def _find_last_commit(trace: RunTrace, outage: Outage) -> Turn | None:
+    return next(reversed(list_write_commits(trace, outage.last_step)), None)
+
+
+def _explain_stalled_writes(trace: RunTrace, outage: Outage) -> Cause:
+    """Return the end of the sentence about missing writes and those after it, or nothing if the cluster is idle."""
+    step = outage.last_step
     at_us = outage.at_us
     tense = "was" if outage.is_over else "is"
+    start = _find_last_commit(trace, outage) or trace.turns[0]
     term = find_newest_term(trace, step)
     if term is None:
         return explain_missing_leader(trace, term, outage).within(f". There {tense} no leader")
-    leader = term.leader
     if term.end is not None or find_disabling_blockers(trace, term, step, at_us):
-        cause = explain_missing_leader(trace, term, outage)
-        cause = cause.within(f". There {tense} {name_lack(term)}")
+        cause = explain_missing_leader(trace, term, outage).within(f". There {tense} {name_lack(term)}")
     else:
-        cause = _explain_oldest_entry(trace, term, start_us, step, at_us)
-    is_new = term.elected.at_us > start_us and term.elected.input_kind != TRACE_STARTED
-    if is_new and not (election := explain_election(trace, term.elected)).faults < cause.faults:
-        age = format_duration(at_us - term.elected.at_us)
-        event = f"{leader} became leader in that time" if outage.is_over else f"{leader} became leader {age} ago"
-        return election.within(f". {event}").then("", cause)
-    return cause if cause.text else _explain_idle_leader(trace, leader, start_us, step, at_us)
+        cause = _explain_oldest_entry(trace, term, start.at_us, step, at_us)
+    if term.elected.step <= start.step or term.elected.input_kind == TRACE_STARTED:
+        return cause if cause.text else _explain_empty_log(trace, term.leader, start, step, at_us)
+    election = explain_election(trace, term.elected)
+    if not election.faults < cause.faults:
+        cause = election.within(f". {term.leader} became leader in that time").then("", cause)
+    is_idle_now = term.end is None and not _list_write_requests(trace, term.leader, term.elected.step, step)
+    if is_idle_now and not outage.is_over and at_us - term.elected.at_us >= STALL_MIN_US:
+        cause = cause.within("", f". No write has reached {term.leader} since its election")
+    # There may have been several leaders since the last write.
+    first = find_newest_term(trace, start.step)
+    loss = Cause() if first is None else explain_leader_change(trace, first, step, at_us)
+    return (
+        cause if loss.faults <= cause.faults else cause.then(". The first leader in that time was lost because ", loss)
+    )
 
 
 def _explain_oldest_entry(trace: RunTrace, term: LeaderTerm, start_us: Micros, step: int, at_us: Micros) -> Cause:
@@ -78,16 +101,32 @@ def _explain_oldest_entry(trace: RunTrace, term: LeaderTerm, start_us: Micros, s
     return waiting.then(": ", explain_missing_acks(trace, appended, index, step, at_us))
 
 
-def _explain_idle_leader(trace: RunTrace, leader: NodeId, start_us: Micros, step: int, at_us: Micros) -> Cause:
-    conditions = Conditions(trace, start_us, at_us, step)
+def _explain_empty_log(trace: RunTrace, leader: NodeId, start: Turn, step: int, at_us: Micros) -> Cause:
+    """Say why a leader has appended no write since the turn `start`, unless it is simply that none was sent."""
+    conditions = Conditions(trace, start.at_us, at_us, step)
     if pauses := find_blockers([conditions.build_wait(conditions.list_stops(leader))]).causes:
         return describe_blockers(pauses, "").within(" because ")
-    cause = Cause(f" because leader {leader} had none to commit")
+    for turn in takewhile(lambda turn: turn.at_us >= start.at_us, trace.turns_back_from(leader, step)):
+        if isinstance(turn.input, OperatorCommand) and turn.input.verb == "transfer":
+            target = turn.input.argument
+            since = Conditions(trace, turn.at_us, at_us, step)
+            blockers = find_blockers([since.build_wait(since.list_round_trip(leader, target))]).causes
+            cause = Cause(f" because {leader} accepts none while it transfers its leadership to {target}")
+            return cause.then(", and ", describe_blockers(blockers, "their traffic"))
+    if any(at_us - turn.at_us >= STALL_MIN_US for turn in _list_write_requests(trace, leader, start.step, step)):
+        return Cause(f"; the trace does not show why {leader} appended none of those that it received")
     # The trace has no clients. One that has sent its request to a paused node waits for it, and sends no other.
     stops = [stop for node in trace.nodes for stop in conditions.list_stops(node) if stop.blocker.cause == "paused"]
-    early = [stop for stop in stops if stop.start_us <= start_us + STALL_MIN_US and stop.end_us > start_us]
-    blockers = describe_blockers([stop.blocker for stop in early], "")
-    return cause.then(". Clients may have been waiting for another node: ", blockers)
+    early = [stop for stop in stops if stop.start_us <= start.at_us + STALL_MIN_US and stop.end_us > start.at_us]
+    if not early:
+        return Cause()
+    cause = describe_blockers([stop.blocker for stop in early], "")
+    return cause.within(f" because none reached leader {leader}. Clients may have been waiting for another node: ")
+
+
+def _list_write_requests(trace: RunTrace, node: NodeId, after_step: int, until_step: int) -> list[Turn]:
+    turns = takewhile(lambda turn: turn.step > after_step, trace.turns_back_from(node, until_step))
+    return [turn for turn in turns if any(not isinstance(each.operation, Get) for each in client_requests(turn))]
 
 
 def list_write_commits(trace: RunTrace, until_step: int) -> list[Turn]:

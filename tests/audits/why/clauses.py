@@ -6,6 +6,8 @@ A duration that no check covers counts as false, so that new wording cannot esca
 import re
 from itertools import pairwise
 
+from cluster.core.effects import FromClient
+from cluster.core.kv.ops import Get
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVote, RequestVoteResponse
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import MS, SECOND
@@ -212,9 +214,9 @@ def _won(records, node, term):
     )
 
 
-@checks(rf"(n\d) became leader {DURATION} ago")
-def _won_recently(records, node, duration):
-    return _is_any(duration, [records.now_us - turn.at_us for turn in records.list_role_changes(node, after="leader")])
+@checks(r"(n\d) became leader in that time")
+def _won_recently(records, node):
+    return records.list_role_changes(after="leader")[-1].node == node
 
 
 @checks(r"(n\d) stepped down")
@@ -341,7 +343,7 @@ def _no_leader(records):
     return is_deposed or states[-1] != "up" or bool(periods and periods[-1][1] == records.now_us)
 
 
-@checks(rf"(?:no write has been committed|before that, none was) for {DURATION}")
+@checks(rf"(?:no write has been committed for|writes have resumed after a gap of) {DURATION}")
 def _no_commits(records, duration):
     times_us = []
     first_indexes = {}  # of the term of each leader
@@ -352,9 +354,16 @@ def _no_commits(records, duration):
                 first_indexes[turn.node] = turn.change("last_index").after
         if (commit := turn.change("commit")) and commit.after > first_indexes.get(turn.node, commit.after):
             times_us.append(turn.at_us)
-    if "being committed again" in records.conclusion:
+    if "have resumed" in records.conclusion:
         return _is_any(duration, [later - earlier for earlier, later in pairwise(times_us)])
     return _is_any(duration, [records.now_us - times_us[-1]])
+
+
+@checks(r"no write has reached (n\d) since its election")
+def _no_requests(records, node):
+    elected = records.list_role_changes(node, after="leader")[-1]
+    inputs = [turn.input for turn in records.turns if turn.node == node and turn.step > elected.step]
+    return not any(isinstance(each, FromClient) and not isinstance(each.operation, Get) for each in inputs)
 
 
 @checks(r"entry (\d+) is not committed at (n\d)")

@@ -146,11 +146,11 @@ def test_split_votes_and_later_timeouts_match_the_records():
     assert seen == {"split", "later"}
 
 
-def test_leader_that_is_elected_again_had_stepped_down():
+def test_leader_that_is_elected_again_had_lost_its_majority():
     # Only n1 can win: every majority needs its vote, and its log is the longest.
     debugger = debug("at 0.5 crash n2,n3 for 1s", "at 0.5 crash n4,n5", "at 0.51 put k v", until="2.5s")
     won = election_wins(debugger.run.trace)[1]
-    assert ask(debugger, won.step).startswith("n1 became leader of term 2 because n1 stepped down")
+    assert ask(debugger, won.step).startswith("n1 became leader of term 2 after an outage in which too few nodes")
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ from cluster.causes.claims import FaultStarted, Outage
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
 from cluster.core.errors import UsageError
 from cluster.sim.branch import Branch
+from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 
 pytestmark = pytest.mark.exhaustive
@@ -49,8 +50,7 @@ def assert_answer(answer, sentence, faults):
         (
             ["at 1 crash n3", "at 1 dup all 10%", "at 1.1 partition n1 | n2"],
             "3s",
-            "too few nodes could reach each other: n3 was down (fault #1), and a partition (fault #3) blocked their "
-            "traffic.",
+            "too few nodes could reach each other: n3 was down (fault #1), and a partition (fault #3) blocked traffic.",
             (1, 3),
         ),
         (
@@ -107,7 +107,7 @@ def test_question_after_an_outage_is_about_that_outage():
     answer = debugger.execute("why no leader")
     assert_answer(answer, f"… is the leader of term 2. Before that, there was no leader for D {cause}", (1,))
     assert debugger.run.trace.turns_at(answer.reasons[0].step)[0].change("role").after == "leader"
-    sentence = f"Writes are being committed again. Before that, none was for D. … became leader in that time {cause}"
+    sentence = f"Writes have resumed after a gap of D. … became leader in that time {cause}"
     assert_answer(debugger.execute("why no writes"), sentence, (1,))
 
 
@@ -151,7 +151,7 @@ def test_missed_expectation_is_explained_by_the_outage(expectation):
             (1,),
         ),
         (["at 1 crash leader for 10ms"], "role leader", "… n3 crashed (fault #1) and restarted as a follower…", (1,)),
-        (["at 1 crash all for 1s"], "role leader", "… n3 crashed (fault #1) and restarted as a follower…", (1,)),
+        (["at 1 crash all for 1s"], "role leader", "… n1, n2 and n3 were down (fault #1)…", (1,)),
         (
             ["at 1 partition n1 | n2 for 6s", "at 3 crash n3 for 3s"],
             "n2 suspected by n1",
@@ -179,6 +179,63 @@ def test_conclusion_follows_the_chain_to_its_faults(script, event, sentence, fau
     debugger = debug(*script, until="1.1s")
     debugger.execute(f"to {event}")
     assert_answer(debugger.execute("why"), sentence, faults)
+
+
+def branch_off(*commands):
+    setup = Setup(seed=1, nodes=3, clients=3, think_us=20_000, uniform_environment=True, fault_kinds=())
+    debugger = Debugger(setup, None)
+    for command in ("to 1s", *commands):
+        debugger.execute(command)
+    return debugger
+
+
+@pytest.mark.parametrize(
+    ("commands", "topic", "sentence", "faults"),
+    [
+        (
+            ["crash n1", "transfer n1", "to 1.2s"],
+            "no writes",
+            "… because n3 accepts none while it transfers its leadership to n1, and n1 was down (fault #1).",
+            (1,),
+        ),
+        (
+            ["set pre_vote off", "isolate n1 for 1s", "to role leader"],
+            "",
+            "… because n1 began a newer term without a pre-vote when it lost n3: a partition (fault #1) blocked …",
+            (1,),
+        ),
+        (
+            ["crash leader", "to VoteResponse", "drop", "to role leader"],
+            "",
+            "… because n3 was down (fault #1) and silent for D. Then the user dropped …'s VoteResponse to ….",
+            (1,),
+        ),
+        (
+            ["crash n1", "remove n2", "to 3s"],
+            "no leader",
+            "… because too few of the voters (n1, n3) were running: n1 was down (fault #1).",
+            (1,),
+        ),
+        (
+            ["disk leader hang", "to 1.3s"],
+            "no leader",
+            "n3 still leads, but will step down unless it can write to disk again: n3's disk hung (fault #1).",
+            (1,),
+        ),
+        (
+            ["set check_quorum off", "partition rest > n3", "to 3s"],
+            "no leader",
+            "There has been no working leader …. The followers still hear from it, so none starts an election.",
+            (1,),
+        ),
+        (["isolate n1", "crash n1", "crash n2", "to 2s"], "no leader", "… too few nodes were running: …", (2, 3)),
+        (["crash n3", "to 3s", "workload off", "to 4s"], "no writes", "Writes have resumed after …", (1,)),
+        (["crash all", "step"], "no leader", "… too few nodes were running: n1, n2 and n3 were down (fault #1).", (1,)),
+        (["workload off", "to 2s"], "no writes", "… for D because no client has sent one to the leader.", ()),
+    ],
+)
+def test_causes_that_are_not_faults(commands, topic, sentence, faults):
+    assert_answer(branch_off(*commands).execute(f"why {topic}"), sentence, faults)
 
 
 def test_wiped_disk_is_named_as_the_cause_of_a_violation():

@@ -103,7 +103,7 @@ async def test_outage_is_explained_by_the_faults_that_leave_no_majority(debugger
     await debugger.run_until(lambda: find_running_leader(debugger.view) is None)
     await debugger.execute_live("continue 1s")
     answer = await debugger.execute_live("why no leader")
-    assert "too few nodes could reach each other: n1 was down (fault #2), and n2 was down" in answer.conclusion
+    assert "too few nodes were running: n1 was down (fault #2), and n2 was down" in answer.conclusion
     assert answer.faults == (2, 3)
 
 

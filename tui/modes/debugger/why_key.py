@@ -105,7 +105,8 @@ class WhyKey:
 
     def _describe_next_keys(self) -> str:
         sentences = []
-        if not self._tab.is_tracing:
+        is_any_running = any(node.process == "up" for node in self._store.view.nodes.values())
+        if is_any_running and not self._tab.is_tracing:
             sentences.append("Tracing starts now, so earlier events are unknown.")
         if len(self._questions) > 1:
             sentences.append(f"Press W for {self._questions[(self._index + 1) % len(self._questions)].text}.")

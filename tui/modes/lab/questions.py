@@ -128,9 +128,11 @@ def ask_about_outage(view: ClusterView) -> Question | None:
     starts_us = [known.fault.at_us for known in view.faults.values()]
     starts_us += [term.ended_us for term in view.leader_terms[-1:] if term.ended_us]
     lead_s = _lead_s(min(starts_us, default=view.now_us), view.now_us)
+    # While no node runs, none reports, so the trace ends before the present.
+    at_us = view.now_us if any(node.process == "up" for node in view.nodes.values()) else 0
     if has_leader:
-        return Question("no writes", "why no write is committed", view.now_us, lead_s=lead_s)
-    return Question("no leader", "why there is no leader", view.now_us, lead_s=lead_s)
+        return Question("no writes", "why no write is committed", at_us, lead_s=lead_s)
+    return Question("no leader", "why there is no leader", at_us, lead_s=lead_s)
 
 
 def list_writes(view: ClusterView) -> list[Question]:
