@@ -47,7 +47,10 @@ def conclude_missing_leader(trace: RunTrace, outage: Outage) -> Cause:
     cause = explain_missing_leader(trace, term, outage)
     lack = name_lack(term)
     start_us = _find_outage_start_us(trace, term, step, outage.at_us)
-    is_measurable = start_us is not None and outage.at_us - start_us >= MS
+    # A live trace ends when its last node stops, so a short time may be far less than the user has waited.
+    is_any_running = any(trace.process_state(node, step) not in ("down", "paused") for node in trace.nodes)
+    shortest_us = MS if is_any_running else ELECTION_TIMEOUT_US
+    is_measurable = start_us is not None and outage.at_us - start_us >= shortest_us
     duration = format_duration(outage.at_us - (start_us or 0)) if is_measurable else ""
     if outage.is_over:
         newest = find_newest_term(trace, outage.step)
