@@ -216,14 +216,17 @@ def find_blockers(waits: Sequence[Wait], count: int = 1, needed_us: Micros = _NE
     )
 
 
-def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[float, bool, bool, Micros]:
+def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[bool, float, bool, bool, Micros]:
     """Return a sort key that is lowest for the weakest fault and, among equals, for the one that came last."""
     hindrances = [each for wait in waits for each in wait.hindrances if each.blocker.origin == origin]
     share = sum(wait.share_of({origin}) for wait in waits) / len(waits)
     start_us = min((each.start_us for each in hindrances), default=waits[0].end_us)
     # In a state that lasts, a node that is down matters more than its links. A timer is set off by what came first.
     is_down = not waits[0].limit_us and any(each.blocker.cause == "down" for each in hindrances)
-    return round(share, 2), any(each.is_total for each in hindrances), is_down, -start_us
+    # A fault that was well on its way to causing the timeout is the cause, even if another one then hastened it.
+    is_fault = isinstance(origin, int)
+    suffices = is_fault and share >= _SHARE_MIN and all(wait.is_outlasted_by({origin}) for wait in waits)
+    return suffices, round(share, 2), any(each.is_total for each in hindrances), is_down, -start_us
 
 
 # ---- wording ---------------------------------------------------------------------------------------------------------

@@ -127,13 +127,19 @@ class Conditions:
         ]
         is_interrupted = any(fault.start_us >= (heard_us or 0) for fault in partitions)
         hindrances = []
-        next_us = self.start_us if heard_us is None else heard_us
+        since_us = self.start_us if heard_us is None else heard_us
+        next_us = since_us
         for fault in self.faults:
             is_new = heard_us is None or fault.start_us >= heard_us
-            delay_us = sum(link in fault.links for link in route) * measure_delay_us(
-                fault, is_new=is_new or is_interrupted
-            )
-            if delay_us and fault.end_us > (self.start_us if heard_us is None else heard_us):
+            leg_us = measure_delay_us(fault, is_new=is_new or is_interrupted)
+            delay_us = leg_us * sum(link in fault.links for link in route)
+            if self._is_background:  # later datagrams overtake the delayed ones as soon as the fault ends
+                delay_us = min(delay_us, fault.end_us - fault.start_us)
+            if fault.end_us <= since_us:
+                # On a connection, a first message still waits behind the last ones that the fault delayed.
+                is_queued = heard_us is None and not self._is_background
+                delay_us = min(delay_us, fault.end_us + leg_us - since_us) if is_queued else 0
+            if delay_us > 0:
                 start_us = max(next_us, fault.start_us)
                 next_us = start_us + delay_us  # delays add up
                 is_total = is_new and isinstance(fault.command, model.Latency)

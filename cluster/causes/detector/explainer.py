@@ -182,7 +182,8 @@ def _explain_missed_expectation(trace: RunTrace, violation: ViolationQuery, node
     lacks_suspicion = violation.detail.expected == EXPECTED_SUSPICION
     choose = min if lacks_suspicion else max
     subject = choose(violation.detail.nodes, key=count_observers)
-    return list(dict.fromkeys(explain_all_observers(trace, subject, nodes, violation.step, negated=lacks_suspicion)))
+    answer = explain_all_observers(trace, subject, nodes, violation.step, negated=lacks_suspicion, prefers_newest=True)
+    return list(dict.fromkeys(answer))
 
 
 def _explain_last_cleared(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:

@@ -80,18 +80,26 @@ def summarize_suspicions(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeI
 
 
 def explain_all_observers(
-    trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
+    trace: RunTrace,
+    subject: NodeId,
+    nodes: Sequence[NodeId],
+    step: int,
+    *,
+    negated: bool = False,
+    prefers_newest: bool = False,
 ) -> list[Claim]:
     """List the observers that suspect `subject`, then explain one observer's view in detail.
 
-    `negated` means that the question was `why n3 not suspected`.
+    `negated` means that the question was `why n3 not suspected`. With `prefers_newest`, the observer is the last to
+    have suspected `subject`, which is the one that completed a majority.
     """
     summary = summarize_suspicions(trace, subject, nodes, step)
     suspicions = _newest_suspicions(trace, subject, step)
     # Prefer the current suspicion that began first. If there is none and the subject is healthy, explain a past one.
     # Otherwise, and always for a negated question, choose the observer that is closest to suspecting the subject.
     if summary.observers and not negated:
-        observer = min(
+        choose = max if prefers_newest else min
+        observer = choose(
             summary.observers, key=lambda node: suspicions[node].started.step if node in suspicions else step
         )
     elif summary.earlier and not negated and not _is_faulty(trace, subject, step):

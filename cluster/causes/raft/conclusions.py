@@ -80,11 +80,9 @@ def _conclude_turn(trace: RunTrace, handled: InputHandled, effects: RaftEffects,
 
 
 def _conclude_election(trace: RunTrace, won: Turn, chain: Sequence[Claim]) -> Cause:
-    cause = explain_election(trace, won)
     resets = [claim.step for claim in chain if isinstance(claim, TimerReset)]
-    if not resets or ". " in cause.text:  # a longer conclusion would hide its evidence on a small screen
-        return cause
-    return cause.within("", describe_rivals(trace, won.node, min(resets), won.step))
+    rivals = describe_rivals(trace, won.node, min(resets), won.step) if resets else ""
+    return explain_election(trace, won, rivals)
 
 
 def _explain_campaign(trace: RunTrace, turn: Turn) -> Cause:

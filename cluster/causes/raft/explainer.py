@@ -37,6 +37,7 @@ from cluster.core.errors import UsageError
 from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage, RequestVoteResponse
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.input_kinds import MESSAGE_FIELDS
+from cluster.telemetry.script.expectation import WRITES_STOPPED_US
 from cluster.telemetry.turns import FIELDS, INITIAL_FIELD_VALUES, SentMessage, TraceReport, Turn
 from cluster.telemetry.violations import EXPECTED_LEADER, EXPECTED_WRITES
 
@@ -106,9 +107,11 @@ class RaftExplainer(Explainer):
         """List the outage behind a missed expectation, or the requests, states and faults behind a violation."""
         if violation.detail.expected in (EXPECTED_LEADER, EXPECTED_WRITES):
             outage = explain_outage(trace, Lack(violation.detail.expected), violation.step, violation.at_us)
-            # An outage that is over does not show why the expectation is missed now.
-            if outage and isinstance(outage[0], Outage) and not outage[0].is_over:
-                return outage
+            # A gap in the writes is reported when it is long enough, or when it ends. Other past outages do not matter.
+            if outage and isinstance(first := outage[0], Outage):
+                is_recent = first.lacks is Lack.WRITES and violation.at_us - first.at_us < WRITES_STOPPED_US
+                if is_recent or not first.is_over:
+                    return outage
         return explain_raft_violation(trace, violation, nodes)
 
     def explain_outage(self, trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Sequence[Claim]:

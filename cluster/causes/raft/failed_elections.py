@@ -82,10 +82,16 @@ class Elections:
         is_voting_slow = any(conditions.end_us - turn.at_us > _VOTING_US for turn in self._candidacies)
         if not is_voting_slow and conditions.end_us - conditions.start_us <= self._timeout_us:
             return self._describe_lost_votes()
-        wait = conditions.build_wait(self._list_hindrances())
-        blockers = find_blockers([wait._replace(weigh=partial(_weigh_best_candidate, self._logs))]).causes
+        # No node would have stood before the shortest timeout, which is about half of the longest.
+        first_us = min([conditions.start_us + self._timeout_us // 2, *(turn.at_us for turn in self._candidacies)])
+        weigh = partial(_weigh_best_candidate, self._logs)
+        wait = Wait(max(first_us, conditions.start_us), conditions.end_us, self._list_hindrances(), weigh=weigh)
+        blockers = find_blockers([wait]).causes
+        is_short = conditions.end_us - conditions.start_us <= _USUAL_ROUNDS * self._timeout_us
         kinds = {blocker.cause for blocker in blockers}
         news = [blocker for blocker in blockers if blocker.cause in _SLOWING or blocker.fault not in known]
+        if "slow clock" in kinds and is_short and self._candidacies:
+            return self._describe_lost_votes()  # the slow clocks only made the election come a little later
         if "slow clock" in kinds:
             return self._describe_idle_candidates(news)
         if kinds.isdisjoint(_SLOWING):
@@ -93,8 +99,7 @@ class Elections:
                 describe_no_majority(self._trace, self._voters, blockers) if blockers else self._describe_lost_votes()
             )
         split = self._describe_lost_votes()
-        is_usual = split.text or conditions.end_us - conditions.start_us <= _USUAL_ROUNDS * self._timeout_us
-        if is_won and is_usual and not any(map(self._is_late_vote, self._turns)):
+        if is_won and (split.text or is_short) and not any(map(self._is_late_vote, self._turns)):
             return split  # votes that were slow, but in time, only changed when the winner was elected
         return self._describe_slow_votes(news)
 

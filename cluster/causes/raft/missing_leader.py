@@ -98,12 +98,17 @@ def explain_campaign(
     return _give_as_cause(loss).then(". ", Cause(capitalize_unless_node(progress)))
 
 
-def explain_election(trace: RunTrace, won: Turn) -> Cause:
-    """Return the end of a sentence about an election that was won, with the loss of the last leader first."""
+def explain_election(trace: RunTrace, won: Turn, rivals: str = "") -> Cause:
+    """Return the end of a sentence about an election that was won, with the loss of the last leader first.
+
+    The sentence `rivals` follows if the election took its usual course.
+    """
     term = find_newest_term(trace, won.step - 1)
     loss = explain_leader_change(trace, term, won.step, won.at_us)
     elections = _list_elections(trace, term, won.step, won.at_us)
     delay = Cause() if elections is None else elections.explain_delay(loss.faults, is_won=True)
+    if not delay.text:
+        return _give_as_cause(loss).within("", rivals)
     if loss.faults and loss.faults <= delay.faults:
         return delay.within(" after an outage in which ")
     return _give_as_cause(loss).then(". Then ", delay)

@@ -156,9 +156,9 @@ def _silence(records, duration):
     silences_us = []
     for timeout in records.list_timeouts():
         for node in records.nodes:
-            last = records.list_received(node, AppendEntries, timeout)
+            last = {turn.sender: turn for turn in records.list_received(node, AppendEntries, timeout)}
             elections = [turn for turn in records.list_role_changes(after="leader") if turn.step < timeout.step]
-            silences_us += [timeout.at_us - turn.at_us for turn in (*last[-1:], *elections[-1:])]
+            silences_us += [timeout.at_us - turn.at_us for turn in (*last.values(), *elections[-1:])]
     return _is_any(duration, silences_us)
 
 

@@ -47,7 +47,7 @@ def test_commands_run_in_order(capsys: pytest.CaptureFixture[str]) -> None:
     out = capsys.readouterr().out.splitlines()
     assert out[0] == "> to role leader"
     assert out[2] == "> why"
-    assert out[3].startswith("n1 became leader of term 1 because no leader contacted n1")
+    assert out[3].startswith("n1 became leader of term 1 because the cluster had just started")
     assert out[4].endswith("n1 starts")
 
 
