@@ -42,16 +42,16 @@ _NODE_TEXTS: Final = {
     "down": ("{nodes} was down{fault}", "{nodes} were down{fault}"),
     "paused": ("{nodes} was paused{fault}", "{nodes} were paused{fault}"),
     "restarted": ("{nodes} crashed{fault} and restarted as a follower", ""),
-    "stepped down": ("{nodes} stepped down", ""),
-    "fast clock": ("{nodes}'s clock ran fast{fault}", "the clocks of {nodes} ran fast{fault}"),
-    "slow clock": ("{nodes}'s clock ran slow{fault}", "the clocks of {nodes} ran slow{fault}"),
-    "clock jump": ("{nodes}'s clock jumped ahead{fault}", "the clocks of {nodes} jumped ahead{fault}"),
-    "slow disk": ("{nodes}'s disk was slow{fault}", "the disks of {nodes} were slow{fault}"),
-    "hung disk": ("{nodes}'s disk hung{fault}", "the disks of {nodes} hung{fault}"),
-    "failed disk": ("{nodes}'s disk failed{fault}", "the disks of {nodes} failed{fault}"),
+    "stepped_down": ("{nodes} stepped down", ""),
+    "fast_clock": ("{nodes}'s clock ran fast{fault}", "the clocks of {nodes} ran fast{fault}"),
+    "slow_clock": ("{nodes}'s clock ran slow{fault}", "the clocks of {nodes} ran slow{fault}"),
+    "clock_jump": ("{nodes}'s clock jumped ahead{fault}", "the clocks of {nodes} jumped ahead{fault}"),
+    "slow_disk": ("{nodes}'s disk was slow{fault}", "the disks of {nodes} were slow{fault}"),
+    "hung_disk": ("{nodes}'s disk hung{fault}", "the disks of {nodes} hung{fault}"),
+    "failed_disk": ("{nodes}'s disk failed{fault}", "the disks of {nodes} failed{fault}"),
 }
 _NODE_NAME: Final = re.compile(r"n\d")
-CLOCK_GAINS: Final = ("fast clock", "clock jump")
+CLOCK_GAINS: Final = ("fast_clock", "clock_jump")
 
 
 class Cause(NamedTuple):

@@ -87,7 +87,7 @@ def _conclude_violation(violation: claims.InvariantViolated, chain: Sequence[Cla
         return Cause(f"{text} The run has the injected bugs {join_words(bugs)}.")
     cause = Cause(text)
     for claim in chain if violation.invariant != CHECK_NAME else ():
-        if isinstance(claim, claims.FaultStarted) and claim.command.startswith("wipe "):
+        if isinstance(claim, claims.FaultStarted) and claim.command.partition(" ")[0] == "wipe":
             wipe = f"Raft relies on what a node has stored, which '{claim.command}' erased (fault #{claim.fault})."
             cause = cause.then(" ", Cause(wipe, frozenset([claim.fault])))
     return cause

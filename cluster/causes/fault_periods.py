@@ -62,7 +62,7 @@ def list_fault_periods(trace: RunTrace, since_us: Micros, until_step: int) -> li
     for fault in starts.values():
         if ends_us.get(fault.id, FOREVER_US) + _AFTERMATH_US < since_us:
             continue
-        nodes = tuple(sort_participants(filter(is_node, {*trace.nodes, *fault.targets})))
+        nodes = tuple(sort_participants(filter(is_node, dict.fromkeys((*trace.nodes, *fault.targets)))))
         command, links = _read_fault(fault.text, trace.protocols.dialect, nodes)
         if command is not None:
             end_us = ends_us.get(fault.id, fault.at_us + model.active_duration_us(command))

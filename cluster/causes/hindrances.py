@@ -23,7 +23,7 @@ Link = tuple[NodeId, NodeId]  # sender, receiver
 _HEARTBEATS_PER_TIMEOUT: Final = 3  # the usual choice, in Raft and in failure detectors
 _RESUME_US: Final[Micros] = 100 * MS  # what a node does this soon after a pause can be due to the pause
 _REORDER_DELAY_US: Final[Micros] = 50 * MS  # the longest that `reorder` holds a message back
-_DISK_CAUSES: Final = {"hang": "hung disk", "fail": "failed disk", "full": "failed disk", "slow": "slow disk"}
+_DISK_CAUSES: Final = {"hang": "hung_disk", "fail": "failed_disk", "full": "failed_disk", "slow": "slow_disk"}
 
 
 class Conditions:
@@ -69,7 +69,7 @@ class Conditions:
     def list_slow_clocks(self, node: NodeId) -> list[Hindrance]:
         """List the faults that made the timers of a node fire late."""
         return [
-            Hindrance(Blocker("slow clock", node, fault.id), fault.start_us, fault.end_us, 1 - fault.command.factor)
+            Hindrance(Blocker("slow_clock", node, fault.id), fault.start_us, fault.end_us, 1 - fault.command.factor)
             for fault in self.faults
             if node in fault.nodes and isinstance(fault.command, model.Drift) and fault.command.factor < 1
         ]
@@ -81,12 +81,12 @@ class Conditions:
             match fault.command if node in fault.nodes else None:
                 case model.Drift(factor=factor):
                     gain_us = round((factor - 1) * fault.overlap_us(self.start_us, self.end_us))
-                    gains.append(ClockGain(Blocker("fast clock", node, fault.id), gain_us, factor - 1))
+                    gains.append(ClockGain(Blocker("fast_clock", node, fault.id), gain_us, factor - 1))
                 case model.Skew(skew_us=skew_us):
                     # Timers ignore a step back, so the correction at its end is a jump ahead.
                     jump_us = fault.start_us if skew_us > 0 else fault.end_us
                     if self.start_us <= jump_us <= self.end_us:
-                        gains.append(ClockGain(Blocker("clock jump", node, fault.id), abs(skew_us)))
+                        gains.append(ClockGain(Blocker("clock_jump", node, fault.id), abs(skew_us)))
         return [gain for gain in gains if gain.gain_us > 0]
 
     def list_disk_faults(self, node: NodeId, patience_us: float) -> list[Hindrance]:

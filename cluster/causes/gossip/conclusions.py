@@ -61,6 +61,6 @@ def _explain_arrival(trace: RunTrace, arrival: RumourArrival, causes: Sequence[C
     start_us = trace.last_turn_until(start.step).at_us
     conditions = Conditions(trace, start_us, start_us + arrival.delay_us, arrival.step, is_background=True)
     blockers = find_blockers([conditions.build_gossip_wait(source, node)]).causes
-    if not any(blocker.fault in (0, *cited) for blocker in blockers):
+    if not any(not blocker.fault or blocker.fault in cited for blocker in blockers):
         return Cause(text)
     return describe_blockers(blockers, "gossip").within(f"{text}, because ")

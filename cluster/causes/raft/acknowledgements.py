@@ -41,7 +41,7 @@ def explain_missing_acks(trace: RunTrace, appended: Turn, index: int, step: int,
     if step_down is not None and step_down.input_kind == START:
         own = [stop._replace(end_us=FOREVER_US) if stop.blocker.cause == "down" else stop for stop in own]
     elif step_down is not None:
-        own.append(Hindrance(Blocker("stepped down", leader), step_down.at_us, FOREVER_US))
+        own.append(Hindrance(Blocker("stepped_down", leader), step_down.at_us, FOREVER_US))
     waits = {}
     for voter in voters:
         hindrances = list(own)
@@ -53,7 +53,7 @@ def explain_missing_acks(trace: RunTrace, appended: Turn, index: int, step: int,
     blockers = find_blockers([*waits.values()], len(voters) - majority(len(voters)) + 1, _COMMIT_US).causes
     links = {blocker for blocker in blockers if not blocker.node}
     cut_off = [voter for voter, wait in waits.items() if not links.isdisjoint(wait.list_blockers())]
-    others = [blocker for blocker in blockers if blocker.cause != "stepped down"]
+    others = [blocker for blocker in blockers if blocker.cause != "stepped_down"]
     cause = describe_blockers(others, f"{leader}'s traffic with {join_words(cut_off)}")
     if step_down is None or len(others) == len(blockers):
         return cause

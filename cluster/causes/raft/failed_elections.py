@@ -32,9 +32,9 @@ _USUAL_ROUNDS: Final = 2  # a healthy cluster needs one timeout to miss its lead
 _PERIOD_MAX_US: Final[Micros] = 5 * SECOND
 _CAMPAIGNING: Final = ("precandidate", "candidate")
 _STOPPED: Final = ("down", "paused")
-_NO_DISK: Final = ("hung disk", "failed disk")
-_SLOWING: Final = ("delay", "throttle", "slow disk", "fast clock", "slow clock")
-_CANDIDATE_ONLY: Final = ("slow clock", "fast clock")
+_NO_DISK: Final = ("hung_disk", "failed_disk")
+_SLOWING: Final = ("delay", "throttle", "slow_disk", "fast_clock", "slow_clock")
+_CANDIDATE_ONLY: Final = ("slow_clock", "fast_clock")
 
 
 def describe_no_majority(trace: RunTrace, voters: Sequence[NodeId], blockers: Sequence[Blocker]) -> Cause:
@@ -90,9 +90,9 @@ class Elections:
         is_short = conditions.end_us - conditions.start_us <= _USUAL_ROUNDS * self._timeout_us
         kinds = {blocker.cause for blocker in blockers}
         news = [blocker for blocker in blockers if blocker.cause in _SLOWING or blocker.fault not in known]
-        if "slow clock" in kinds and is_short and self._candidacies:
+        if "slow_clock" in kinds and is_short and self._candidacies:
             return self._describe_lost_votes()  # the slow clocks only made the election come a little later
-        if "slow clock" in kinds:
+        if "slow_clock" in kinds:
             return self._describe_idle_candidates(news)
         if kinds.isdisjoint(_SLOWING):
             return (
@@ -135,7 +135,7 @@ class Elections:
                 hindrances += [delay._replace(link=frozenset(link)) for link in links if link in fault.links]
             if isinstance(fault.command, model.Drift) and fault.command.factor > 1:
                 for node in fault.nodes:
-                    blocker = Blocker("fast clock", node, fault.id)
+                    blocker = Blocker("fast_clock", node, fault.id)
                     hindrances.append(Hindrance(blocker, fault.start_us, fault.end_us, 1 - 1 / fault.command.factor))
         return hindrances
 
@@ -152,7 +152,7 @@ class Elections:
 
     def _describe_idle_candidates(self, blockers: Sequence[Blocker]) -> Cause:
         cause = describe_blockers(blockers, "the votes")
-        slow = {blocker.node for blocker in blockers if blocker.cause == "slow clock"}
+        slow = {blocker.node for blocker in blockers if blocker.cause == "slow_clock"}
         electable = [node for node in self._running if self._count_possible_votes(node) >= majority(len(self._voters))]
         has_stood = any(turn.node in electable for turn in self._timeouts)
         if len(electable) == 1 and electable[0] in slow and not has_stood:
@@ -218,7 +218,7 @@ def _weigh_best_candidate(logs: Mapping[NodeId, tuple[int, int]], hindrances: Se
                 votes.append(1.0 if peer_log > log else weights[frozenset((node, peer))] + weights[frozenset((peer,))])
         weight = weights[frozenset((node,))] + sorted(votes)[majority(len(logs)) - 1]
         for clock in clocks:
-            if clock.blocker.cause == "slow clock":
+            if clock.blocker.cause == "slow_clock":
                 weight += clock.strength
             else:
                 weight /= 1 - clock.strength  # a fast clock leaves less time for the votes

@@ -126,7 +126,7 @@ def _explain_silence(trace: RunTrace, term: LeaderTerm, timeout: Turn, nodes: Se
 
 
 def _is_end(term: LeaderTerm, blocker: Blocker) -> bool:
-    return blocker.node == term.leader and blocker.cause in ("down", "stepped down")
+    return blocker.node == term.leader and blocker.cause in ("down", "stepped_down")
 
 
 def _find_contact(trace: RunTrace, term: LeaderTerm, node: NodeId, until_step: int) -> Turn:
@@ -143,7 +143,7 @@ def _find_contact(trace: RunTrace, term: LeaderTerm, node: NodeId, until_step: i
 def _list_lasting_silence(conditions: Conditions, term: LeaderTerm, end: TermEnd) -> list[Hindrance]:
     """A node that has stepped down or restarted is a follower, so its heartbeats stop for good."""
     if end.step_down is not None:
-        return [Hindrance(Blocker("stepped down", term.leader), end.at_us, FOREVER_US, is_total=True)]
+        return [Hindrance(Blocker("stepped_down", term.leader), end.at_us, FOREVER_US, is_total=True)]
     return [stop._replace(end_us=FOREVER_US) for stop in _list_crashes(conditions, term.leader, end)]
 
 
