@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from cluster.causes.blockers import find_blockers
 from cluster.causes.claim_builders import build_turn_or_gap_claim
 from cluster.causes.claims import Claim, Lack, Outage
+from cluster.causes.hindrances import Conditions
 from cluster.causes.raft.leader_loss import ELECTION_TIMEOUT_US
 from cluster.causes.raft.leader_terms import (
     find_newest_term,
@@ -65,17 +67,19 @@ def _find_outage(trace: RunTrace, lacks: Lack, step: int, at_us: Micros) -> Outa
     for earlier, later in reversed(list(pairwise(commits))):
         past = Outage(later.step, lacks, later.at_us, is_over=True)
         is_long = later.at_us - earlier.at_us >= ELECTION_TIMEOUT_US
-        if _is_across_terms(trace, earlier, later) or (is_long and _had_waiting_entry(trace, earlier, later)):
+        if _is_across_terms(trace, earlier, later) or (is_long and _was_held_up(trace, earlier, later)):
             return past
     return present if is_quiet else None
 
 
-def _had_waiting_entry(trace: RunTrace, earlier: Turn, later: Turn) -> bool:
-    """Check whether a leader had an entry to commit for much of the time between two commits."""
+def _was_held_up(trace: RunTrace, earlier: Turn, later: Turn) -> bool:
+    """Check whether a leader was paused, or had an entry to commit, for much of the time between two commits."""
     middle = trace.turns_within(earlier.step - 1, later.step)
     step = [turn for turn in middle if turn.at_us <= later.at_us - STALL_MIN_US][-1].step
-    has_pause = trace.process_state(later.node, later.step - 1) == "paused"
-    return has_pause or trace.int_value(later.node, "last_index", step) > trace.int_value(later.node, "commit", step)
+    if trace.int_value(later.node, "last_index", step) > trace.int_value(later.node, "commit", step):
+        return True
+    conditions = Conditions(trace, earlier.at_us, later.at_us, later.step)
+    return bool(find_blockers([conditions.build_wait(conditions.list_stops(later.node))]).causes)
 
 
 def _is_across_terms(trace: RunTrace, earlier: Turn, later: Turn) -> bool:

@@ -231,10 +231,11 @@ def branch_off(*commands):
         (["isolate n1", "crash n1", "crash n2", "to 2s"], "no leader", "… too few nodes were running: …", (2, 3)),
         (["crash n3", "to 3s", "workload off", "to 4s"], "no writes", "Writes have resumed after …", (1,)),
         (["crash all", "step"], "no leader", "… too few nodes were running: n1, n2 and n3 were down (fault #1).", (1,)),
+        (["pause all 1s", "to 3s"], "no writes", "Writes have resumed after … because n3 was paused (fault #1).", (1,)),
         (["workload off", "to 2s"], "no writes", "… for D because no client has sent one to the leader.", ()),
     ],
 )
-def test_causes_that_are_not_faults(commands, topic, sentence, faults):
+def test_outage_after_commands_in_the_debugger(commands, topic, sentence, faults):
     assert_answer(branch_off(*commands).execute(f"why {topic}"), sentence, faults)
 
 
