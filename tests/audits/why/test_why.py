@@ -17,7 +17,7 @@ pytestmark = pytest.mark.exhaustive
 RIGHT_SHARE_MIN = 0.97
 QUICK_SEEDS = range(30)
 CAUGHT_ENOUGH = 4  # more than the audit of the quick seeds allows, so a planted error need not be tried further
-FULL_SEEDS = range(20_000, 20_750)  # no explanation was fixed against these
+FULL_SEEDS = range(30_000, 30_750)  # no explanation was fixed against these
 
 
 def name_every_fault(run, event):
