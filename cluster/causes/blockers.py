@@ -20,8 +20,8 @@ from typing import Final, NamedTuple
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.text.phrases import join_words
 
-# Blockers that account for less of a wait than this are a coincidence. The pause between two heartbeats alone can be a
-# third of the shortest election timeout.
+# Blockers that account for less of a wait than this are a coincidence: it is about the time between two heartbeats,
+# for which a healthy node waits too.
 _SHARE_MIN: Final = 0.2
 # A fault is needed if it adds this share of a wait, which is less than a heartbeat interval. In a long wait it is
 # needed if it adds the time in which some node usually times out and wins an election.
@@ -259,7 +259,7 @@ def _cite(faults: Collection[int]) -> str:
 def describe_silence(blockers: Sequence[Blocker], sender: NodeId, duration: str) -> Cause:
     """Say why no heartbeat of `sender` arrived, as in `n1 was paused (fault #1) and silent for 406 ms`."""
     if not blockers:
-        return Cause(f"no heartbeat from {sender} arrived for {duration}; the trace shows no fault behind that")
+        return Cause(f"no heartbeat from {sender} arrived for {duration}; the trace does not show why")
     cause = describe_blockers(blockers, f"{sender}'s heartbeats")
     if all(blocker.cause in CLOCK_GAINS for blocker in blockers):
         return cause.within("", f", only {duration} after {sender}'s last heartbeat")
