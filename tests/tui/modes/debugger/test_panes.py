@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from functools import cache
+from itertools import groupby
 
 import pytest
 from msgspec.structs import replace
@@ -29,6 +30,7 @@ from tui.modes.debugger.panes.narrator import explain_row
 from tui.modes.debugger.run import build_branch
 from tui.modes.debugger.state import LOADING_NOTICE, DebuggerState
 from tui.modes.debugger.view import DebugView
+from tui.modes.own.timeline.panes import summary as own_summary
 from tui.widgets.themes import THEMES, ThemeStyles
 
 pytestmark = pytest.mark.exhaustive
@@ -401,3 +403,15 @@ def test_blamed_step_shows_the_match_index_of_the_wrong_follower() -> None:
     assert f"  {change}" in answer.text
     assert change in pane
     assert "no state change" not in pane
+
+
+def test_summary_for_own_nodes_calls_a_leader_stale_once_a_majority_has_left_its_term():
+    # Both followers become candidates at once, so the newer term has no leader yet.
+    schedule = ("at 1 partition followers > leader", "at 1 skew followers +1s")
+    view = finished_debug_run(replace(PARTITIONED, seed=1, nodes=3, schedule=schedule)).view
+    texts = []
+    for row in range(len(view.branch.rows)):
+        (line,) = own_summary.rows(view, ui_state(DebuggerState(row=row), screen="timeline"), 80, 1)
+        texts.append("".join(text for text, _ in line).split("·")[0].strip())
+    changes = [text for text, _ in groupby(texts)]
+    assert changes[1:4] == ["n3 leads term 1", "n3 is a stale leader", "n1 leads term 3"]
