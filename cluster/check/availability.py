@@ -6,10 +6,15 @@ A *gap* is a period in which clients send requests but no operation succeeds:
 - A gap also ends where the workload stops, because a stopped workload is not an outage. The workload counts as stopped
   from the start of any period of `IDLE_US` without a pending operation.
 
-Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `OUTAGE_MIN_US` are outages.
+Gaps never overlap. A healthy run has one short gap per operation, so only gaps of at least `OUTAGE_MIN_US` count.
+
+These are the figures of the reports' `unavailable_*` fields, which include the gaps between slow responses. What a
+person reads comes from `outages`, which tells those gaps from real outages.
 """
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 import msgspec
 
@@ -50,15 +55,26 @@ class Availability(msgspec.Struct, frozen=True):
 
 
 class GapMeter:
-    """Measures gaps incrementally. Feed it the records of all clients in time order."""
+    """Measures gaps incrementally. Feed it the records of all clients in time order.
 
-    def __init__(self, outage_min_us: Micros = OUTAGE_MIN_US) -> None:
+    `on_gap` receives each gap of at least `outage_min_us` when it ends.
+    """
+
+    def __init__(
+        self, outage_min_us: Micros = OUTAGE_MIN_US, on_gap: Callable[[Outage], None] = lambda gap: None
+    ) -> None:
+        self._on_gap = on_gap
         self._floor_us = outage_min_us
         self._waiting_processes: set[int] = set()  # processes with a pending operation
         self._gap_begin_us: Micros | None = None
         self._last_us: Micros = 0
         self._longest_us = self._outage_us = 0
         self._outages: list[Outage] = []
+
+    @property
+    def gap_begin_us(self) -> Micros | None:
+        """The start of the unfinished gap, or None."""
+        return self._gap_begin_us
 
     def feed(self, line: HistoryLine) -> None:
         """Process the next record, ending the current gap at an `ok` or after an idle period."""
@@ -96,5 +112,6 @@ class GapMeter:
         self._longest_us = max(self._longest_us, gap_us)
         if gap_us >= self._floor_us:
             self._outage_us += gap_us
+            self._on_gap(gap)
             if len(self._outages) < OUTAGES_MAX:
                 self._outages.append(gap)
