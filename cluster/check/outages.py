@@ -5,7 +5,7 @@ A *slow period* is one in which requests succeed, but only after that long.
 
 A few clients that each wait 200 ms for a slow disk leave gaps too, and one such gap looks like a pause of 200 ms. The
 writes around it tell the two apart. After a pause, the next write is fast. On a slow disk, it takes as long again, so
-the gap is part of a slow period. A gap is therefore *undecided* until the next write has finished.
+the gap is part of a slow period. A gap is therefore *undecided* until the next write has succeeded.
 
 Invariant: the totals never decrease, and no time is both slow and an outage.
 """
@@ -64,7 +64,7 @@ class OutageMeter:
         self._last_us: Micros = 0
         self._failed_us: Micros = -1  # the latest failure
         self._latency_us: Micros = 0  # of the request that has just succeeded
-        self._write_latency_us: Micros = 0  # of the latest write, or 0 if it failed
+        self._write_latency_us: Micros = 0  # of the latest successful write
         self._has_writes = False
         self._undecided: list[Period] = []
         self._outages = deque[Period](maxlen=PERIODS_MAX)
@@ -90,7 +90,7 @@ class OutageMeter:
         if line.kind != "ok":
             self._failed_us = line.at_us
         # A read needs no disk, so it says little about the writes. Some workloads have nothing else, though.
-        is_write = not (is_read and self._has_writes)
+        is_write = line.kind == "ok" and not (is_read and self._has_writes)
         if is_write:
             self._decide_gaps_before(request.begin_us)
         self._gaps.feed(line)
@@ -130,10 +130,10 @@ class OutageMeter:
 
     def _judge_gap(self, ended: Outage) -> None:
         gap = Period(ended.begin_us, ended.end_us)
-        if not self._has_demand(gap, self._latency_us):
+        waited_us = max(self._latency_us, self._measure_longest_wait(gap.end_us))
+        if not self._has_demand(gap, waited_us):
             return
-        has_failure = self._failed_us > gap.begin_us
-        is_failover = has_failure and not _is_late(self._latency_us, gap)
+        is_failover = self._failed_us > gap.begin_us and not _is_late(waited_us, gap)
         if is_failover or gap.length_us >= _SLOW_GAP_MAX_US:
             self._add_outage(gap)
         elif _is_late(self._write_latency_us, gap):
@@ -141,14 +141,15 @@ class OutageMeter:
         else:
             self._undecided.append(gap)
 
-    def _has_demand(self, gap: Period, latency_us: Micros) -> bool:
-        """Return whether the clients went unserved in a gap that ends with a response after `latency_us`."""
-        oldest_us = min(self._invoked_us.values(), default=gap.end_us)
-        waited_us = max(latency_us, gap.end_us - oldest_us)
+    def _measure_longest_wait(self, now_us: Micros) -> Micros:
+        return now_us - min(self._invoked_us.values(), default=now_us)
+
+    def _has_demand(self, gap: Period, waited_us: Micros) -> bool:
+        """Return whether the clients went unserved in a gap, at whose end one of them had waited for `waited_us`."""
         return waited_us >= _DEMAND_MIN_US or self._failed_us - gap.begin_us > _DEMAND_MIN_US
 
     def _decide_gaps_before(self, invoked_us: Micros) -> None:
-        """Judge the undecided gaps by the write that has just finished."""
+        """Judge the undecided gaps by the write that has just succeeded."""
         while self._undecided and self._undecided[0].end_us <= invoked_us:
             gap = self._undecided.pop(0)
             if _is_late(self._latency_us, gap):
@@ -167,7 +168,8 @@ class OutageMeter:
             return None
         # Clients that do not wait may have been stopped, so the time after their last record is not counted yet.
         gap = Period(begin_us, now_us if self._invoked_us else self._last_us)
-        return gap if gap.length_us >= OUTAGE_MIN_US and self._has_demand(gap, 0) else None
+        waited_us = self._measure_longest_wait(gap.end_us)
+        return gap if gap.length_us >= OUTAGE_MIN_US and self._has_demand(gap, waited_us) else None
 
     def _is_open_gap_an_outage(self, gap: Period, *, is_final: bool) -> bool:
         if gap.length_us >= _SLOW_GAP_MAX_US:

@@ -82,6 +82,13 @@ class Branch:
         return self._stepped_run.is_finished
 
     @property
+    def end_us(self) -> Micros | None:
+        """When the run stopped or began its final checks, or None if the steps simulated so far do not get there."""
+        if self._stepped_run.recovery_began_us is None and self.over:
+            return self.at_us(self.steps_available)
+        return self._stepped_run.recovery_began_us
+
+    @property
     def violation(self) -> Violation | None:
         """The first violation, or None if none has been found yet. It ends the run, unless `Setup.keep_going`."""
         return self._stepped_run.violation

@@ -32,7 +32,7 @@ from cluster.sim.overrides import Override, StepAction, format_override
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.chart import format_answer
 from cluster.sim.questions.menu import build_menu
-from cluster.sim.questions.question import Question, build_question
+from cluster.sim.questions.question import Question, build_question, drop_fault
 from cluster.sim.questions.reruns import answer_question
 from cluster.sim.repro import build_repro
 from cluster.sim.repro import encode_repro as repro_written
@@ -142,11 +142,9 @@ class Debugger(BranchingDebugger[Branch]):
         return branch
 
     def _drop_fault(self, request: debug_commands.DropFault) -> CommandResult:
-        question = build_question(self.run, self.step, request)
-        assert question.fault is not None, "the question is about a fault"
-        setup = question.build_setup([*question.later, question.change])
-        branch = Branch(self._choose_branch_name(), setup, self.run.name, question.fork_step)
-        return self._enter_new_branch(branch, f", {question.fault.text}")
+        fault, setup = drop_fault(self.run, self.step, request)
+        branch = Branch(self._choose_branch_name(), setup, self.run.name, fault.step - 1)
+        return self._enter_new_branch(branch, f", {fault.text}")
 
     def _what_if(self, request: debug_commands.WhatIf) -> CommandResult:
         if request.change is None:

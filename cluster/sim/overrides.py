@@ -9,6 +9,7 @@ actions exist:
     reseed 3              sample other latencies, timeouts and client operations from here on, but the same faults
     after 2s heal         run a lab command later, like a line of a script
     run for 4s            postpone the end of the run until at least then
+    lab clients           start the clients of a live lab, beside the run's own
 
 Invariants:
 - Until the step of an override, the run is identical to the run without that override.
@@ -34,6 +35,7 @@ from cluster.commands.quantities import format_exact_duration, parse_duration
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.sim.commands import USER_ISSUER, execute_command
+from cluster.sim.lab_clients import add_lab_clients
 from cluster.sim.network import Link
 from cluster.sim.no_effect import NoEffect, explain_no_effect
 from cluster.sim.script_clients import SingleOperationClient, to_client_operation
@@ -61,7 +63,11 @@ class Prolong(msgspec.Struct, frozen=True):
     duration_us: Micros
 
 
-OverrideAction = Change | Reseed | RunLater | Prolong
+class AddLabClients(msgspec.Struct, frozen=True):
+    pass
+
+
+OverrideAction = Change | Reseed | RunLater | Prolong | AddLabClients
 
 
 class Override(msgspec.Struct, frozen=True):
@@ -92,6 +98,8 @@ def format_action(action: OverrideAction) -> str:
             text = f"reseed {seed}"
         case RunLater(delay_us, command):
             text = f"after {format_exact_duration(delay_us)} {command.canonical()}"
+        case AddLabClients():
+            text = "lab clients"
         case _:
             text = f"run for {format_exact_duration(action.duration_us)}"
     return text
@@ -112,6 +120,8 @@ def _parse_action(text: str) -> OverrideAction | None:
     match text.split(" ", 2):
         case ["reseed", seed] if _NUMBER.match(seed):
             return Reseed(int(seed))
+        case ["lab", "clients"]:
+            return AddLabClients()
         case ["run", "for", duration]:
             return Prolong(_require_duration(duration))
         case ["fault", number, rest] if _NUMBER.match(number) and rest.startswith("lasts "):
@@ -139,6 +149,10 @@ def uses_new_actions(lines: Iterable[str]) -> bool:
         if isinstance(action, LabCommand) and isinstance(action.command, model.SetSetting):
             return True
     return False
+
+
+def adds_lab_clients(lines: Iterable[str]) -> bool:
+    return any(isinstance(parse_override(line).action, AddLabClients) for line in lines)
 
 
 def _execute_user_command(world: World, command: Command) -> NoEffect | None:
@@ -197,6 +211,8 @@ def apply_step_action(world: World, action: OverrideAction) -> NoEffect | None:
             world.call_later(delay_us, partial(_execute_if_possible, world), command)
         case Prolong(duration_us):
             world.earliest_recovery_us = max(world.earliest_recovery_us, world.now + duration_us)
+        case AddLabClients():
+            add_lab_clients(world)
         case _:
             _drop_or_delay(world, action)
     return None

@@ -16,10 +16,10 @@ from cluster.commands.script import parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.sim.environment import sample_environment
 from cluster.sim.flight_recorder import record_run
-from cluster.sim.overrides import parse_override, uses_new_actions
+from cluster.sim.overrides import adds_lab_clients, parse_override, uses_new_actions
 from cluster.sim.repro_format import REPRO_BYTES_MAX as REPRO_BYTES_MAX
 from cluster.sim.repro_format import VERSION as VERSION
-from cluster.sim.repro_format import VERSION_WITH_WHAT_IF, ReproHeader, is_program_repro
+from cluster.sim.repro_format import VERSION_WITH_LAB_CLIENTS, VERSION_WITH_WHAT_IF, ReproHeader, is_program_repro
 from cluster.sim.run import Outcome, run
 from cluster.sim.run_checker import RunListener
 from cluster.sim.schedule import iter_schedule
@@ -90,7 +90,10 @@ def build_repro(outcome: Outcome) -> Repro:
 
 def _choose_version(setup: Setup) -> int:
     """Return the oldest version that can hold the setup, so that earlier releases read as many files as possible."""
-    if setup.reenactment is not None or uses_new_actions(setup.overrides):
+    plan = setup.reenactment
+    if (plan is not None and plan.has_lab_clients) or adds_lab_clients(setup.overrides):
+        return VERSION_WITH_LAB_CLIENTS
+    if plan is not None or uses_new_actions(setup.overrides):
         return VERSION_WITH_WHAT_IF
     return _VERSION_WITH_KEEP_GOING if setup.keep_going else _VERSION_WITHOUT_KEEP_GOING
 

@@ -32,9 +32,11 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 13: `ProgramSetup.follows_requests`, patterns that end in `returns data`, and the results of an application's requests
 #     and checks. It replaces version 12. The built-in cluster uses it for `Setup.reenactment`, and for the
 #     overrides of `what if`. It also has `ProgramSetup.resolves_names`.
-VERSION: Final = 13
+# 14: the clients of a live lab in the built-in cluster, and `Reenactment.live`.
+VERSION: Final = 14
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13)
 VERSION_WITH_WHAT_IF: Final = 13
+VERSION_WITH_LAB_CLIENTS: Final = 14
 REPRO_BYTES_MAX: Final = 64 * 1024 * 1024
 RECORDING_BYTES_MAX: Final = 8 * 1024 * 1024  # before compression
 _FORMAT = re.compile(r"faultline repro ([1-9][0-9]{0,5})\Z")  # allow(prose): the name of the file format

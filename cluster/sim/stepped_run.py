@@ -18,6 +18,7 @@ from collections.abc import Iterable, Iterator
 
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
+from cluster.core.types import Micros
 from cluster.sim.auditor import Auditor
 from cluster.sim.no_effect import NoEffect
 from cluster.sim.overrides import Override, Reseed, apply_step_action, format_override, parse_override
@@ -53,7 +54,7 @@ class SteppedRun:
         self.is_finished = False
         self._phases = self._run_phases()
         self._steps_to_next_phase = 0  # steps before the next decision
-        self.is_recovering = False
+        self.recovery_began_us: Micros | None = None
         self.no_effect: NoEffect | None = None
         self._overrides = deque[Override]()
         self.add_overrides(setup.overrides)
@@ -63,6 +64,10 @@ class SteppedRun:
         """Continue as if `Setup.overrides` ended with these lines, whose steps must not have run yet."""
         overrides = [*self._overrides, *map(parse_override, lines)]
         self._overrides = deque(sorted(overrides, key=lambda override: override.before))
+
+    @property
+    def is_recovering(self) -> bool:
+        return self.recovery_began_us is not None
 
     @property
     def violation(self) -> Violation | None:
@@ -174,7 +179,7 @@ class SteppedRun:
             yield _STEPS_BETWEEN_CHECKS
         while world.now < world.earliest_recovery_us:
             yield _STEPS_BETWEEN_CHECKS
-        self.is_recovering = True
+        self.recovery_began_us = world.now
         if world.turn_recorder is not None:
             world.turn_recorder.begin_actions_before_step(world.steps + 1, world.now)
         auditor = _start_recovery(world)

@@ -25,6 +25,7 @@ from cluster.sim.gossip_checker import GossipChecker
 from cluster.sim.host import Host
 from cluster.sim.hot_keys import HotKeyChooser
 from cluster.sim.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
+from cluster.sim.lab_clients import LabClient
 from cluster.sim.network import Link
 from cluster.sim.reenactment.steered_host import SteeredHost
 from cluster.sim.reenactment.steered_link import SteeredLink
@@ -104,15 +105,18 @@ class World:
         self.links = [
             self._create_link(a, b, environment) for a in self.hosts.values() for b in self.hosts.values() if a is not b
         ]
-        self.clients = [
-            Client(self, number, environment.think_us, lease_reads=environment.lease_reads)
-            for number in range(1, environment.clients + 1)
-        ]
+        self.clients = [self._create_client(number, environment) for number in range(1, environment.clients + 1)]
         if self.script_run is not None and self.script_run.expects_writes:
             self.clients.append(SteadyWriter(self, len(self.clients) + 1))
         self.housekeeper = Housekeeper(self)
         self.user_keys: set[str] = set()  # the keys that a script or the debugger has tried to write
         self.earliest_recovery_us: Micros = 0  # an override can prolong the run until this time
+
+    def _create_client(self, number: int, environment: SimEnvironment) -> Client:
+        plan = self.setup.reenactment
+        if plan is not None and plan.has_lab_clients:
+            return LabClient(self, number)
+        return Client(self, number, environment.think_us, lease_reads=environment.lease_reads)
 
     def _create_link(self, source: Host, target: Host, environment: SimEnvironment) -> Link:
         link_class = SteeredLink if self.is_steered else Link

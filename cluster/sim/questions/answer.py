@@ -9,27 +9,48 @@ from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.observation import Observation
 
 
+class Note(msgspec.Struct, frozen=True):
+    """A limit of an answer. `measure` names the measure that it is about, if any."""
+
+    code: str
+    text: str
+    measure: str = ""
+    is_warning: bool = False
+
+
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
     """The comparison of both sides from `start_us` to `end_us`.
 
     Attributes:
         premise: The change in words.
         fault: The command of the fault that the question is about, or "".
+        startup_us: The part of that fault's duration in which its node starts again.
         seeds: The number of reruns of each side.
-        stop_reason: Why the comparison ends early, such as "fault #2 begins", or "".
+        stop_reason: Why the comparison ends early, such as "more faults follow", or "".
+        real: The measures of what really happened, up to `real_end_us`, as far as they are known.
+        real_unfinished: The names of those that are only lower bounds.
+        is_live: Whether `real` is of a live run. Otherwise it is of `original`.
         original: The debugged run itself, which is not one of the reruns.
-        changed: A typical rerun with the change.
-        overrides: The `Setup.overrides` of that rerun.
+        unchanged, changed: A typical pair of reruns, which differ only by the change.
+        unchanged_overrides, overrides: The `Setup.overrides` of these two.
     """
 
     sentence: str
+    notes: tuple[Note, ...]
     premise: str
     fault: str
+    startup_us: Micros
     seeds: int
     start_us: Micros
     end_us: Micros
     stop_reason: str
     measures: dict[str, Measure]
+    real: dict[str, int]
+    real_end_us: Micros
+    real_unfinished: tuple[str, ...]
+    is_live: bool
     original: Observation
+    unchanged: Observation
     changed: Observation
+    unchanged_overrides: tuple[str, ...]
     overrides: tuple[str, ...]

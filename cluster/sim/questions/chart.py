@@ -1,4 +1,4 @@
-"""Draws an answer: both outcomes on one time axis, and a table of the reruns.
+"""Draws the two lanes of an answer on one time axis, and puts an answer together as text.
 
 A row is a list of (text, style name). The screen applies the styles, and `--do` prints only the text, so the chart
 must be readable without color.
@@ -7,18 +7,17 @@ must be readable without color.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
 from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, sorted_by_number
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.faults import format_duration
+from cluster.sim.questions.faults import format_duration, format_measured
 from cluster.sim.questions.observation import Observation, Period
-from cluster.sim.questions.sentence import has_futile_terms
+from cluster.sim.questions.table import Row, draw_table
 from cluster.text.phrases import format_count
-
-Row = list[tuple[str, str]]
 
 _TEXT_WIDTH = 78
 _LABEL_WIDTH = 13
@@ -28,15 +27,11 @@ _TICK_STEPS_US = tuple(digit * 10**power * MS for power in range(7) for digit in
 # An ordinary election has candidates, and even two leaders, for a moment. That does not deserve a lane.
 _OPTIONAL_LANES = ("old leader", "candidate")
 _OPTIONAL_BAR_MIN_US: Micros = 150 * MS
-_MEASURE_LABELS = {
-    m.ELECTIONS: "an election",
-    m.TERM: "highest term",
-    m.TWO_LEADERS: "two leaders",
-    m.OUTAGE: "no writes",
-    m.SUSPICIONS: "a suspicion",
-    m.DETECTION: "first suspicion",
-    m.VIOLATIONS: "a failed check",
-}
+# If the screen is too low, these lanes go in this order, first those whose measure has no effect.
+_MINOR_LANES = {"slow": m.SLOW, "suspected": m.SUSPICIONS, "candidate": m.TERM, "old leader": m.TWO_LEADERS}
+_ROWS_BESIDE_LANES = 3  # two headings and the axis
+# Slow responses alternate with fast ones. Shorter breaks are drawn as part of the bar, but do not count.
+_SLOW_BREAK_MAX_US: Micros = 300 * MS
 # Only leaders and outages get solid bars, because the other lanes share their colors with some terms.
 _SOLID = "+inverse"
 _BLANK = (" ", "")
@@ -50,31 +45,48 @@ class _Bar(NamedTuple):
     fill: str = ""
 
 
+class _Lane(NamedTuple):
+    """`caption` is about all bars together, such as their total time."""
+
+    bars: list[_Bar]
+    caption: str = ""
+
+
 def format_answer(answer: Answer) -> list[str]:
-    rows = [[], *draw_chart(answer, _TEXT_WIDTH), [], *draw_table(answer, _TEXT_WIDTH)]
+    rows = [[], *draw_table(answer, _TEXT_WIDTH), [], *draw_chart(answer, _TEXT_WIDTH)]
     lines = ["".join(text for text, _ in row).rstrip() for row in rows]
-    return [answer.sentence, *lines]
+    return [answer.sentence, *list_notes(answer, is_warning=True), *lines, *list_notes(answer, is_warning=False)]
 
 
-def draw_chart(answer: Answer, width: int, *, is_filled: bool = False) -> list[Row]:
-    """Draw both outcomes. A bar is a line. With `is_filled`, a solid one is a colored background instead."""
+def list_notes(answer: Answer, *, is_warning: bool) -> list[str]:
+    """Return the texts of the warnings, which follow the sentence, or of the other notes, which come last."""
+    return list(dict.fromkeys(note.text for note in answer.notes if note.is_warning == is_warning))
+
+
+def draw_chart(answer: Answer, width: int, height: int | None = None, *, is_filled: bool = False) -> list[Row]:
+    """Draw one pair of reruns. A bar is a line. With `is_filled`, a solid one is a colored background instead.
+
+    Minor lanes are left out if the rows that are not blank would exceed `height`.
+    """
     cell_count = max(1, width - _LABEL_WIDTH)
-    original = _list_lanes(answer.original, answer)
+    unchanged = _list_lanes(answer.unchanged, answer)
     changed = _list_lanes(answer.changed, answer)
-    names = [name for name in original if _is_worth_a_lane(name, original[name] + changed[name])]
+    names = [name for name in unchanged if _is_worth_a_lane(name, unchanged[name].bars + changed[name].bars, answer)]
+    for name in sorted(_MINOR_LANES, key=lambda name: answer.measures[_MINOR_LANES[name]].is_effect):
+        if name in names and height is not None and 2 * len(names) + _ROWS_BESIDE_LANES > height:
+            names.remove(name)
+
     rows: list[Row] = []
-    for title, seen, lanes in (("THIS RUN", answer.original, original), ("WHAT IF", answer.changed, changed)):
-        heading = _draw_lane(_list_fault_bars(seen, answer), answer, cell_count)
-        if seen is answer.changed and not seen.fault:
+    for title, seen, lanes in (("AS IT WAS", answer.unchanged, unchanged), ("WHAT IF", answer.changed, changed)):
+        is_changed = lanes is changed
+        heading = _draw_lane(_Lane(_list_fault_bars(seen, answer)), answer, cell_count)
+        if is_changed and not seen.fault:
             heading = [(answer.premise, "dim")]
         rows.append([(title.ljust(_LABEL_WIDTH), "title"), *heading])
         for name in names:
-            bars = lanes[name]
-            if name == "leader" and seen.end_us < answer.end_us:
-                bars = [*bars, _Bar(seen.end_us, answer.end_us, ("the run has ended", "ended"), "dim")]
-            cells = _draw_lane(bars, answer, cell_count) if bars else [("–", "dim")]
+            cells = _draw_lane(lanes[name], answer, cell_count) if lanes[name].bars else [("none", "dim")]
             rows.append([(f"  {name}".ljust(_LABEL_WIDTH), "dim"), *cells])
-        rows.append(_draw_axis(answer, cell_count) if seen is answer.changed else [])
+        rows.append(_draw_axis(answer, cell_count) if is_changed else [])
     if is_filled:
         return [[_fill(text, style) for text, style in row] for row in rows]
     return [[(text, style.partition("+")[0]) for text, style in row] for row in rows]
@@ -86,42 +98,77 @@ def _fill(text: str, style: str) -> tuple[str, str]:
     return text, style
 
 
-def _is_worth_a_lane(name: str, bars: list[_Bar]) -> bool:
-    return name not in _OPTIONAL_LANES or any(bar.end_us - bar.start_us >= _OPTIONAL_BAR_MIN_US for bar in bars)
+def _is_worth_a_lane(name: str, bars: list[_Bar], answer: Answer) -> bool:
+    if name == "old leader" and answer.measures[m.TWO_LEADERS].is_effect:
+        return True
+    if name in _OPTIONAL_LANES:
+        return any(bar.end_us - bar.start_us >= _OPTIONAL_BAR_MIN_US for bar in bars)
+    return bool(bars) or name == "leader"
 
 
 def _list_fault_bars(seen: Observation, answer: Answer) -> list[_Bar]:
     bars = []
     for period in seen.fault:
-        labels: tuple[str, ...] = (answer.fault, answer.fault.split()[0])
+        labels: tuple[str, ...] = (period.text, period.text.split()[0])
         if period.start_us < period.end_us < answer.end_us:
-            labels = (f"{answer.fault} for {format_duration(period.end_us - period.start_us)}", *labels)
+            length_us = period.end_us - period.start_us - answer.startup_us
+            labels = (f"{period.text} for {format_duration(max(0, length_us))}", *labels)
         bars.append(_Bar(period.start_us, period.end_us, labels, "accent"))
     return bars
 
 
-def _list_lanes(seen: Observation, answer: Answer) -> dict[str, list[_Bar]]:
+def _list_lanes(seen: Observation, answer: Answer) -> dict[str, _Lane]:
     def clip(periods: list[Period]) -> list[Period]:
-        end_us = min(seen.end_us, answer.end_us)
-        shown = [period for period in periods if period.start_us < end_us]
-        return [Period(each.start_us, min(each.end_us, end_us), each.node, each.term) for each in shown]
+        shown = [period for period in periods if period.start_us < answer.end_us]
+        return [replace(period, end_us=min(period.end_us, answer.end_us)) for period in shown]
 
+    def total(name: str, periods: list[Period]) -> str:
+        """Return the figure that the sentence and the table have for this lane."""
+        figure = format_measured(m.measure(seen, answer.end_us).get(name, 0))
+        if m.is_unfinished(seen, name, answer.end_us):
+            figure = f"at least {figure}"
+        return f"{figure} in all" if len(clip(periods)) > 1 else figure
+
+    slow_groups = _group_overlapping(clip(seen.slow), _SLOW_BREAK_MAX_US)
+    slow = [Period(group[0].start_us, group[-1].end_us) for group in slow_groups]
     votes = clip(seen.candidates)
     campaigns = _group_overlapping(votes + clip(seen.pre_candidates))
     return {
-        "leader": [_build_leader_bar(period) for period in clip(seen.leaders)],
-        "old leader": [_build_leader_bar(period) for period in clip(seen.stale_leaders)],
-        "candidate": [_build_candidate_bar(group, votes) for group in campaigns],
-        "no writes": [_build_outage_bar(period) for period in clip(seen.outages)],
-        "suspected": [_build_suspicion_bar(group) for group in _group_overlapping(clip(seen.suspicions))],
+        "also": _Lane(_build_other_fault_bars(clip(seen.other_faults))),
+        "leader": _Lane([_build_leader_bar(period) for period in clip(seen.leaders)]),
+        "old leader": _Lane([_build_leader_bar(period) for period in clip(seen.stale_leaders)]),
+        "candidate": _Lane([_build_candidate_bar(group, votes) for group in campaigns]),
+        "outage": _Lane(
+            _build_plain_bars(clip(seen.client_outages), "bad", _SOLID), total(m.OUTAGE, seen.client_outages)
+        ),
+        "slow": _Lane(_build_plain_bars(slow, "warn"), total(m.SLOW, slow)),
+        "suspected": _Lane([_build_suspicion_bar(group) for group in _group_overlapping(clip(seen.suspicions))]),
+        "rumor": _Lane(_build_plain_bars(clip(seen.rumor), "accent"), total(m.RUMOR, seen.rumor)),
     }
 
 
-def _group_overlapping(periods: list[Period]) -> list[list[Period]]:
+def _build_other_fault_bars(faults: list[Period]) -> list[_Bar]:
+    """Give each fault a bar from its start. A fault that begins later covers an earlier one, and is marked `+`."""
+    bars = []
+    for position, fault in enumerate(faults):
+        end_us = max(each.end_us for each in faults[: position + 1])
+        if position + 1 < len(faults):
+            end_us = min(end_us, faults[position + 1].start_us)
+        overlaps = any(each.end_us > fault.start_us for each in faults[:position])
+        prefix = "+ " if overlaps else ""
+        bars.append(_Bar(fault.start_us, end_us, (prefix + fault.text, prefix + fault.text.split()[0]), "accent"))
+    return bars
+
+
+def _build_plain_bars(periods: list[Period], style: str, fill: str = "") -> list[_Bar]:
+    return [_Bar(period.start_us, period.end_us, (), style, fill) for period in periods]
+
+
+def _group_overlapping(periods: list[Period], break_us: Micros = 0) -> list[list[Period]]:
     groups: list[list[Period]] = []
     end_us = -1
     for period in sorted(periods, key=lambda period: period.start_us):
-        if period.start_us > end_us:
+        if not groups or period.start_us > end_us + break_us:
             groups.append([])
         groups[-1].append(period)
         end_us = max(end_us, period.end_us)
@@ -131,10 +178,6 @@ def _group_overlapping(periods: list[Period]) -> list[list[Period]]:
 def _build_leader_bar(period: Period) -> _Bar:
     labels = (f"{period.node} term {period.term}", f"{period.node} t{period.term}", period.node)
     return _Bar(period.start_us, period.end_us, labels, f"term.{period.term % _TERM_COLORS}", _SOLID)
-
-
-def _build_outage_bar(period: Period) -> _Bar:
-    return _Bar(period.start_us, period.end_us, (format_duration(period.end_us - period.start_us),), "bad", _SOLID)
 
 
 def _build_candidate_bar(group: list[Period], votes: list[Period]) -> _Bar:
@@ -168,7 +211,8 @@ def _find_cell(at_us: Micros, answer: Answer, cell_count: int) -> int:
     return max(0, min(cell, cell_count))
 
 
-def _draw_lane(bars: Sequence[_Bar], answer: Answer, cell_count: int) -> Row:
+def _draw_lane(lane: _Lane, answer: Answer, cell_count: int) -> Row:
+    bars = lane.bars
     cells = [_BLANK] * cell_count
     extents = []
     end = 0
@@ -180,12 +224,25 @@ def _draw_lane(bars: Sequence[_Bar], answer: Answer, cell_count: int) -> Row:
         cells[start] = ("┃", bar.style + bar.fill)
         extents.append((start, end))
     for bar, (start, end) in zip(bars, extents, strict=True):
-        _draw_label(cells, bar, start, end)
+        # Beside its bar, a leader's name would read as a leader for that time.
+        inside = [label for label in bar.labels if len(label) < end - start]
+        _draw_label(cells, bar._replace(labels=tuple(inside)) if bar.fill and inside else bar, start, end)
+    if lane.caption and bars:
+        _draw_caption(cells, bars[0]._replace(labels=(lane.caption,)), extents)
     return cells
 
 
-def _draw_label(cells: Row, bar: _Bar, start: int, end: int) -> None:
-    """Write a label inside the bar, or else in the free cells after or before it."""
+def _draw_caption(cells: Row, bar: _Bar, extents: list[tuple[int, int]]) -> None:
+    """Write the label in or beside the longest bar that has room. If none has, cover the lane's end with it."""
+    for start, end in sorted(extents, key=lambda extent: extent[0] - extent[1]):
+        if _draw_label(cells, bar, start, end):
+            return
+    text = f" {bar.labels[0]}"[: len(cells)]
+    cells[-len(text) :] = [(character, bar.style) for character in text]
+
+
+def _draw_label(cells: Row, bar: _Bar, start: int, end: int) -> bool:
+    """Write a label inside the bar, or else in the free cells after or before it. Return whether one fits."""
     for label in bar.labels:
         size = len(label) + 1
         style = bar.style
@@ -203,7 +260,8 @@ def _draw_label(cells: Row, bar: _Bar, start: int, end: int) -> None:
         else:
             continue
         cells[at : at + len(text)] = [(character, style) for character in text]
-        return
+        return True
+    return False
 
 
 def _draw_axis(answer: Answer, cell_count: int) -> Row:
@@ -217,48 +275,3 @@ def _draw_axis(answer: Answer, cell_count: int) -> Row:
             axis = axis.ljust(cell, "─") + label
     origin = f"from {answer.start_us / SECOND:.1f} s"
     return [(origin.ljust(_LABEL_WIDTH), "dim"), (axis.ljust(cell_count, "─"), "axis")]
-
-
-def draw_table(answer: Answer, width: int) -> list[Row]:
-    """Draw the range of each measure in the reruns of both sides, and whether the difference is an effect."""
-    table = [([f"{answer.seeds} RERUNS EACH", "unchanged", "what if", "difference"], "axis")]
-    for name, label in _MEASURE_LABELS.items():
-        measure = answer.measures.get(name)
-        if measure is None or not _is_listed(name, answer):
-            continue
-        verdict = "may be chance"
-        if measure.is_effect:
-            verdict = "an effect"
-        elif sorted(measure.original) == sorted(measure.changed):
-            verdict = "none"
-        cells = [f"  {label}", _format_values(name, measure.original), _format_values(name, measure.changed), verdict]
-        table.append((cells, "title" if measure.is_effect else "dim"))
-    widths = [max(map(len, column)) for column in zip(*(cells for cells, _ in table), strict=True)]
-    gap = " " * max(1, min(4, (width - sum(widths)) // (len(widths) - 1)))
-    return [[(gap.join(map(str.ljust, cells, widths)), style)] for cells, style in table]
-
-
-def _is_listed(name: str, answer: Answer) -> bool:
-    measure = answer.measures[name]
-    if name == m.TERM:
-        return has_futile_terms(answer.measures)
-    if name == m.VIOLATIONS:
-        return any(measure.original + measure.changed)
-    return name in (m.ELECTIONS, m.OUTAGE, m.SUSPICIONS) or measure.is_effect
-
-
-def _format_values(name: str, values: Sequence[int]) -> str:
-    low = min(values)
-    high = max(values)
-    if name.endswith("_us"):
-        if high >= SECOND:
-            return _format_range(f"{low / SECOND:.2f}", f"{high / SECOND:.2f}") + " s"
-        return _format_range(str(round(low / MS)), str(round(high / MS))) + " ms"
-    if name == m.TERM:
-        return _format_range(str(low), str(high))
-    runs = f"in {m.count_runs(values)} of {len(values)}"
-    return f"{runs} ({_format_range(str(low), str(high))}×)" if high > 1 else runs
-
-
-def _format_range(low: str, high: str) -> str:
-    return low if low == high else f"{low}–{high}"

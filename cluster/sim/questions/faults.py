@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.trace import RunTrace
 from cluster.commands import display_command, model, parse
 from cluster.core.errors import UsageError
-from cluster.core.types import MS, SECOND, Micros
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.sim.branch import Branch
 from cluster.telemetry.events import FaultBegan, FaultEnded
 
 _STEPS_PER_SEARCH = 1_000
 _NOUNS = {"pause": "pause", "crash": "crash", "cut": "partition", "isolate": "isolation", "wipe": "wipe"}
+_NOUNS |= {kind: f"{kind} fault" for kind in ("disk", "latency", "loss", "throttle")}
 
 
 class RunFault(msgspec.Struct, frozen=True, kw_only=True):
@@ -22,6 +25,7 @@ class RunFault(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         text: The command without its duration, such as "pause n2".
         duration_us: The time until it ended, or else until its deadline. It is 0 for a `wipe`.
+        deadline_us: When it expires unless a command ends it.
     """
 
     id: int
@@ -30,14 +34,20 @@ class RunFault(msgspec.Struct, frozen=True, kw_only=True):
     step: int
     at_us: Micros
     duration_us: Micros
+    deadline_us: Micros
     has_ended: bool = False
+
+    @property
+    def end_us(self) -> Micros:
+        return self.at_us + self.duration_us
 
     @property
     def noun(self) -> str:
         return _NOUNS.get(self.kind, "fault")
 
 
-def list_faults(trace: RunTrace) -> list[RunFault]:
+def list_faults(trace: RunTrace, nodes: Sequence[NodeId] = ()) -> list[RunFault]:
+    """List the faults so far. A fault on all of `nodes` is named with `all`."""
     faults: dict[int, RunFault] = {}
     for record in trace.events:
         event = record.event
@@ -45,10 +55,11 @@ def list_faults(trace: RunTrace) -> list[RunFault]:
             faults[event.id] = RunFault(
                 id=event.id,
                 kind=event.kind,
-                text=_format_without_duration(event),
+                text=format_fault(event, nodes),
                 step=record.step,
                 at_us=event.at_us,
                 duration_us=max(0, event.until_us - event.at_us),
+                deadline_us=max(event.at_us, event.until_us),
             )
         elif isinstance(event, FaultEnded) and event.id in faults:
             fault = faults[event.id]
@@ -56,11 +67,23 @@ def list_faults(trace: RunTrace) -> list[RunFault]:
     return list(faults.values())
 
 
-def _format_without_duration(event: FaultBegan) -> str:
+def list_planned_faults(branch: Branch) -> list[RunFault]:
+    """List the faults so far, with the durations that they have in a rerun, which the run's end does not cut short."""
+    faults = []
+    for fault in list_faults(branch.trace, branch.nodes):
+        is_cut_short = branch.end_us is not None and fault.end_us >= branch.end_us
+        faults.append(replace(fault, duration_us=fault.deadline_us - fault.at_us) if is_cut_short else fault)
+    return faults
+
+
+def format_fault(event: FaultBegan, nodes: Sequence[NodeId]) -> str:
+    """Return a fault's command without its duration."""
     command = parse(event.text)
     if isinstance(command, model.Fault):
         command = replace(command, for_us=0)
-    return display_command(command.canonical())
+    words = display_command(command.canonical()).split()
+    everyone = ",".join(nodes) if len(nodes) > 1 else ""
+    return " ".join("all" if word == everyone else word for word in words)
 
 
 def is_new_fault(event: FaultBegan) -> bool:
@@ -78,8 +101,8 @@ def find_fault(branch: Branch, step: int, fault_id: int = 0) -> RunFault | None:
         step += 1
     branch.advance_to(step)
     while True:
-        fault = _select(list_faults(branch.trace), step, fault_id)
-        if branch.over or (fault is not None and fault.has_ended):
+        fault = _select(list_planned_faults(branch), step, fault_id)
+        if branch.end_us is not None or (fault is not None and fault.has_ended):
             break
         branch.advance_to(branch.steps_available + _STEPS_PER_SEARCH)
     if fault is None and fault_id:
@@ -103,3 +126,10 @@ def format_duration(duration_us: Micros) -> str:
     if duration_us < SECOND:
         return f"{round(duration_us / MS)} ms"
     return f"{round(duration_us / SECOND, 2):g} s"
+
+
+def format_measured(duration_us: Micros) -> str:
+    """Format a measured time as the faults screen does, which cuts off further digits: `180 ms`, `2.3 s`."""
+    if duration_us < SECOND:
+        return f"{duration_us // MS} ms"
+    return f"{duration_us // (100 * MS) / 10:.1f} s"

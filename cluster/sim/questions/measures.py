@@ -22,46 +22,88 @@ from cluster.sim.questions.observation import Observation, Period
 
 ELECTIONS: Final = "elections"
 TERM: Final = "highest_term"
-OUTAGE: Final = "without_writes_us"
+OUTAGE: Final = "outage_us"
+SLOW: Final = "slow_us"
 TWO_LEADERS: Final = "two_leaders_us"
 SUSPICIONS: Final = "suspicions"
 DETECTION: Final = "first_suspicion_us"
 VIOLATIONS: Final = "failed_checks"
+RUMOR: Final = "rumor_spread_us"
+NO_PROGRESS: Final = "without_writes_us"  # only in the JSON output
 
 # Stricter than the usual 0.05, because each question tests several measures.
 _P_VALUE_MAX = 0.01
 # The observer samples the nodes, so a difference of a few samples may be an artifact, however often it recurs.
 _TIME_DIFFERENCE_MIN_US: Micros = 15 * MS
+# Nobody would notice a difference of less than a tenth, unless it is large in itself.
+_TIME_SHARE_MIN = 0.1
+_TIME_DIFFERENCE_LARGE_US: Micros = 100 * MS
 # These checks only confirm that a safeguard is off.
 _SAFEGUARD_CHECKS = (PreVoteQuorum.name, CheckQuorum.name)
 
 
 class Measure(msgspec.Struct, frozen=True):
-    """One number from each rerun of each side. `p_value` is how often chance alone gives such a difference."""
+    """One number from each rerun of each side. `p_value` is how often chance alone gives such a difference.
+
+    Attributes:
+        original_unfinished, changed_unfinished: The reruns, by index, whose time is only a lower bound, because the
+            measured period outlasts the comparison.
+    """
 
     original: tuple[int, ...]
     changed: tuple[int, ...]
     p_value: float
     is_effect: bool
+    original_unfinished: tuple[int, ...] = ()
+    changed_unfinished: tuple[int, ...] = ()
+
+    @property
+    def is_significant(self) -> bool:
+        return self.p_value < _P_VALUE_MAX
+
+    @property
+    def is_higher(self) -> bool:
+        """Whether a changed rerun has the higher value more often than not."""
+        return sum((after > before) - (after < before) for before in self.original for after in self.changed) > 0
 
 
 def measure(seen: Observation, end_us: Micros) -> dict[str, int]:
-    """Return the measures of one run up to `end_us`. `DETECTION` is missing if no suspicion began."""
+    """Return the measures of one run up to `end_us`. `DETECTION` and `RUMOR` are missing if there was none."""
     suspected_at_us = [period.start_us for period in seen.suspicions if seen.start_us <= period.start_us < end_us]
     terms = [
         period.term for period in (*seen.leaders, *seen.candidates, *seen.pre_candidates) if period.start_us < end_us
     ]
     values = {
         ELECTIONS: sum(at_us < end_us for at_us in seen.elected_at_us),
-        TERM: max(terms, default=0),
-        OUTAGE: _total_us(seen.outages, end_us),
+        TERM: max([seen.first_term, *terms]),
+        OUTAGE: _total_us(seen.client_outages, end_us),
+        SLOW: _total_us(seen.slow, end_us),
+        NO_PROGRESS: _total_us(seen.outages, end_us),
         TWO_LEADERS: _total_us(seen.stale_leaders, end_us),
         SUSPICIONS: len(suspected_at_us),
         VIOLATIONS: len(list_failed_checks(seen, end_us)),
     }
     if suspected_at_us:
         values[DETECTION] = min(suspected_at_us) - seen.start_us
+    if seen.rumor and seen.rumor[0].start_us < end_us:
+        values[RUMOR] = _total_us(seen.rumor, end_us)
     return values
+
+
+def is_unfinished(seen: Observation, name: str, end_us: Micros) -> bool:
+    """Return whether a measured time outlasts `end_us`, and so is only a lower bound."""
+    periods = {OUTAGE: seen.client_outages, RUMOR: seen.rumor, TWO_LEADERS: seen.stale_leaders}.get(name, [])
+    return any(period.start_us < end_us <= period.end_us for period in periods)
+
+
+def is_time(name: str) -> bool:
+    return name.endswith("_us")
+
+
+def is_noticeable(before_us: float, after_us: float) -> bool:
+    """Return whether the difference between two times is large enough to matter."""
+    share_us = min(_TIME_SHARE_MIN * max(before_us, after_us), _TIME_DIFFERENCE_LARGE_US)
+    return abs(after_us - before_us) >= max(share_us, _TIME_DIFFERENCE_MIN_US)
 
 
 def list_failed_checks(seen: Observation, end_us: Micros) -> list[str]:
@@ -85,9 +127,20 @@ def compare_sides(
         before = tuple(run[name] for run in runs[:count])
         after = tuple(run[name] for run in runs[count:])
         p_value = compute_p_value(before, after)
-        is_measurable = not name.endswith("_us") or abs(sum(after) - sum(before)) >= count * _TIME_DIFFERENCE_MIN_US
-        measures[name] = Measure(before, after, p_value, is_effect=is_measurable and p_value < _P_VALUE_MAX)
+        is_large = not is_time(name) or is_noticeable(sum(before) / count, sum(after) / count)
+        measures[name] = Measure(
+            original=before,
+            changed=after,
+            p_value=p_value,
+            is_effect=is_large and p_value < _P_VALUE_MAX,
+            original_unfinished=_list_unfinished(original, name, end_us),
+            changed_unfinished=_list_unfinished(changed, name, end_us),
+        )
     return measures
+
+
+def _list_unfinished(side: Sequence[Observation], name: str, end_us: Micros) -> tuple[int, ...]:
+    return tuple(index for index, seen in enumerate(side) if is_unfinished(seen, name, end_us))
 
 
 def compute_p_value(first: Sequence[int], second: Sequence[int]) -> float:
@@ -116,11 +169,27 @@ def count_runs(values: Sequence[int]) -> int:
     return sum(value > 0 for value in values)
 
 
-def find_typical_rerun(measures: dict[str, Measure]) -> int:
-    """Return the index of the changed rerun that is nearest to the medians. Earlier measures take precedence."""
-    columns = [measures[name].changed for name in (VIOLATIONS, ELECTIONS, SUSPICIONS, TERM, OUTAGE)]
+def differs_in_number(measure: Measure) -> bool:
+    """Return whether the effect on a count lies in how often something happens, and not in whether it does."""
+    # If under half of the reruns change between "never" and "at all", that alone is rarely significant.
+    changed_runs = abs(count_runs(measure.changed) - count_runs(measure.original))
+    return (
+        measure.is_effect and max(*measure.original, *measure.changed) > 1 and 2 * changed_runs < len(measure.changed)
+    )
 
-    def list_distances(index: int) -> list[int]:
-        return [abs(values[index] - median(values)) for values in columns]
 
-    return min(range(len(columns[0])), key=list_distances)
+def list_effects(measures: dict[str, Measure]) -> list[str]:
+    """List the effects that the answer shows."""
+    effects = [name for name, measure in measures.items() if measure.is_effect and name != NO_PROGRESS]
+    if TERM in effects and not _has_futile_terms(measures):
+        effects.remove(TERM)
+    return effects
+
+
+def _has_futile_terms(measures: dict[str, Measure]) -> bool:
+    """Return whether the term differs by more than the elections that were won can explain."""
+    extra_terms = median(measures[TERM].changed) - median(measures[TERM].original)
+    extra_elections = median(measures[ELECTIONS].changed) - median(measures[ELECTIONS].original)
+    if measures[ELECTIONS].is_effect:
+        return abs(extra_terms - extra_elections) > 1  # one split vote is part of an ordinary election
+    return extra_terms != 0

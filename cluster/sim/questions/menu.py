@@ -11,8 +11,9 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.branch import Branch
 from cluster.sim.overrides import format_action
-from cluster.sim.questions.faults import RunFault, find_fault, format_duration
-from cluster.sim.questions.question import describe_change
+from cluster.sim.questions.faults import find_fault, format_duration
+from cluster.sim.questions.period import outlasts_run
+from cluster.sim.questions.question import describe_change, find_startup_us
 
 # By default, these are below the election timeout, within its range, and long enough for a suspicion.
 _SHORT_DURATIONS_US = (100 * MS, 200 * MS, SECOND)
@@ -51,8 +52,9 @@ def build_menu(branch: Branch, step: int, message_id: int = 0) -> Menu:
         heading = f"Fault #{fault.id} at {fault.at_us / SECOND:.1f} s: {fault.text}"
         choices.append(offer(DropFault(fault.id)))
         if fault.duration_us:
-            heading += f" for {format_duration(fault.duration_us)}"
-            choices += [offer(ResizeFault(fault.id, duration_us)) for duration_us in _choose_durations(fault)]
+            length_us = fault.duration_us - find_startup_us(branch.setup, fault)
+            heading += ", until the run ends" if outlasts_run(branch, fault) else f" for {format_duration(length_us)}"
+            choices += [offer(ResizeFault(fault.id, duration_us)) for duration_us in _choose_durations(length_us)]
             choices.append(Choice("with another duration …", f"what if fault {fault.id} lasts ", is_incomplete=True))
     message = branch.trace.find_message(message_id)
     if message is not None and message.received is not None:
@@ -62,10 +64,10 @@ def build_menu(branch: Branch, step: int, message_id: int = 0) -> Menu:
     return Menu(heading, tuple(choices))
 
 
-def _choose_durations(fault: RunFault) -> list[Micros]:
+def _choose_durations(actual_us: Micros) -> list[Micros]:
     # A duration within a tenth of the actual one would ask nothing new.
-    short = [each for each in _SHORT_DURATIONS_US if abs(each - fault.duration_us) > each // 10]
-    longer = [each for each in _LONG_DURATIONS_US if each >= fault.duration_us * 3 // 2]
+    short = [each for each in _SHORT_DURATIONS_US if abs(each - actual_us) > each // 10]
+    longer = [each for each in _LONG_DURATIONS_US if each >= actual_us * 3 // 2]
     return short + longer[:1]
 
 

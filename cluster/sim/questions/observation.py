@@ -1,8 +1,8 @@
-"""Watches a run for a period, and records its leaders, candidates, write outages and suspicions.
+"""Watches a run for a period, and records its faults, leaders, candidates, outages, suspicions and rumors.
 
-The clients of some seeds write less than once a second, so their operations cannot show when writes were possible.
-The observer looks at the leader instead. A leader makes *progress* when it commits an entry, or when it has nothing to
-commit and a majority responds to its heartbeat. A long gap in that progress is time without writes.
+Outages and slow periods are those of the clients, as `cluster.check.outages` defines them. For the JSON output, the
+observer also follows the leader's *progress*: it commits an entry, or it has nothing to commit and a majority responds
+to its heartbeat.
 
 Invariant: observing does not change the run.
 """
@@ -14,30 +14,39 @@ from collections.abc import Iterable
 import msgspec
 from msgspec.structs import replace
 
+from cluster.check.availability import IDLE_US
+from cluster.check.outages import OutageMeter
 from cluster.core.errors import UsageError
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros, NodeId, Role
-from cluster.sim.questions.faults import is_new_fault
+from cluster.sim.questions.faults import format_fault, is_new_fault
 from cluster.sim.questions.question import Question
 from cluster.sim.stepped_run import SteppedRun
-from cluster.telemetry.events import Event, FaultBegan, FaultEnded, ProcessChanged, RoleReported, SuspicionChanged
+from cluster.telemetry.events import (
+    Event,
+    FaultBegan,
+    FaultEnded,
+    ProcessChanged,
+    RoleReported,
+    RumourLearned,
+    SuspicionChanged,
+)
 from cluster.telemetry.history_line import HistoryLine
 
 _SAMPLE_INTERVAL_US: Micros = 5 * MS
-# An idle leader makes progress once in each heartbeat interval, so only a gap of two is an outage.
-_OUTAGE_HEARTBEATS = 2
 # One run may take about two CPU seconds. That is about a minute of five nodes.
 _STEPS_MAX = 60_000
 RUN_ENDS = "the run ends"
 
 
 class Period(msgspec.Struct, omit_defaults=True):
-    """A period in which something was true of `node` in `term`."""
+    """A period in which something was true of `node` in `term`. A fault or a rumor has a `text`."""
 
     start_us: Micros
     end_us: Micros
     node: NodeId = ""
     term: int = 0
+    text: str = ""
 
 
 class Observation(msgspec.Struct, kw_only=True):
@@ -45,9 +54,16 @@ class Observation(msgspec.Struct, kw_only=True):
 
     Attributes:
         stop_reason: Why `end_us` is earlier than the question's, or "".
+        first_term: The highest term at `start_us`.
+        fault: The fault that the question is about, if this run has it.
+        other_faults: They can begin before `start_us`.
         leaders: The leader of the highest term, even while it is paused.
         stale_leaders: Running nodes that still act as leaders of an older term.
         candidates, pre_candidates: The nodes that request votes, and those that request pre-votes.
+        client_outages, slow: When no request succeeded, and when requests succeeded late.
+        outages: When no leader made progress.
+        requests: The number of requests that the clients sent.
+        rumor: The time until the first rumor had reached every running node. It can begin before `start_us`.
         suspicions: One period for each observer of the suspected `node`. It can begin before `start_us`.
         elected_at_us: The times at which a node won an election.
         violations: The time at which each check failed.
@@ -57,12 +73,18 @@ class Observation(msgspec.Struct, kw_only=True):
     end_us: Micros
     stop_reason: str = ""
     steps: int = 0
+    first_term: int = 0
     fault: list[Period] = []
+    other_faults: list[Period] = []
     leaders: list[Period] = []
     stale_leaders: list[Period] = []
     candidates: list[Period] = []
     pre_candidates: list[Period] = []
+    client_outages: list[Period] = []
+    slow: list[Period] = []
     outages: list[Period] = []
+    requests: int = 0
+    rumor: list[Period] = []
     suspicions: list[Period] = []
     elected_at_us: list[Micros] = []
     violations: dict[str, Micros] = {}
@@ -75,6 +97,11 @@ class Observer:
         self._question = question
         self._seen = Observation(start_us=question.start_us, end_us=question.end_us, stop_reason=question.stop_reason)
         self._open_suspicions: dict[tuple[NodeId, NodeId], Period] = {}
+        self._open_faults: dict[int, Period] = {}
+        self._meter = OutageMeter()
+        self._rumor_start: RumourLearned | None = None
+        self._informed: set[NodeId] = set()  # the nodes that know that rumor
+        self._stopped: set[NodeId] = set()  # the nodes that are down
         self._progress: dict[int, tuple[int, Micros]] = {}  # by term: the commit index and the last quorum contact
         self._progress_us = question.start_us
         self._sampled_us = question.start_us
@@ -106,11 +133,22 @@ class Observer:
             if until_us >= self._sampled_us + _SAMPLE_INTERVAL_US and world.now < seen.end_us:
                 self._sample(until_us)
         self._record_progress(seen.end_us)
+        self._record_service()
         seen.suspicions = [period for period in seen.suspicions if period.end_us > seen.start_us]
+        seen.other_faults = [period for period in seen.other_faults if period.end_us >= seen.start_us]
         for step, violation in run.violations:
             if step > self._question.fork_step:
                 seen.violations[violation.check_name] = violation.at_us
         return seen
+
+    def _record_service(self) -> None:
+        seen = self._seen
+        service = self._meter.measure(self._run.world.now, is_final=True)
+        outages = list(service.outages)
+        if service.is_down and seen.end_us - outages[-1].end_us < IDLE_US:
+            outages[-1] = outages[-1]._replace(end_us=seen.end_us)  # the clients have not stopped trying
+        seen.client_outages = clip_periods(outages, seen.start_us, seen.end_us)
+        seen.slow = clip_periods(service.slow_periods, seen.start_us, seen.end_us)
 
     def _stop(self, at_us: Micros, reason: str) -> None:
         if at_us < self._seen.end_us:
@@ -118,32 +156,69 @@ class Observer:
             self._seen.stop_reason = reason
 
     def _on_event(self, event: Event | HistoryLine) -> None:
-        if isinstance(event, FaultBegan | FaultEnded):
+        seen = self._seen
+        if isinstance(event, HistoryLine):
+            self._meter.feed(event)
+            seen.requests += event.kind == "invoke" and event.at_us >= seen.start_us
+        elif isinstance(event, FaultBegan | FaultEnded):
             self._on_fault(event)
         elif isinstance(event, RoleReported):
-            if event.role == Role.LEADER and event.at_us >= self._seen.start_us:
-                self._seen.elected_at_us.append(event.at_us)
+            if event.at_us < seen.start_us:
+                seen.first_term = max(seen.first_term, event.term)
+            elif event.role == Role.LEADER:
+                seen.elected_at_us.append(event.at_us)
         elif isinstance(event, SuspicionChanged):
             self._end_suspicion(event.node, event.subject, event.at_us)
             if event.is_suspected:
-                period = Period(event.at_us, self._seen.end_us, event.subject)
+                period = Period(event.at_us, seen.end_us, event.subject)
                 self._open_suspicions[event.node, event.subject] = period
-                self._seen.suspicions.append(period)
-        elif isinstance(event, ProcessChanged) and event.state == "down":
-            for _, subject in list(self._open_suspicions):
-                self._end_suspicion(event.node, subject, event.at_us)
+                seen.suspicions.append(period)
+        elif isinstance(event, RumourLearned):
+            self._on_rumor(event)
+        elif isinstance(event, ProcessChanged):
+            self._on_process(event)
 
     def _on_fault(self, event: FaultBegan | FaultEnded) -> None:
-        seen = self._seen
-        fault = self._question.fault
-        is_subject = fault is not None and event.id == fault.id
         if isinstance(event, FaultEnded):
-            if is_subject:
-                seen.fault[0].end_us = event.at_us
-        elif is_subject:
-            seen.fault = [Period(event.at_us, seen.end_us)]
-        elif is_new_fault(event) and event.at_us > seen.start_us:
-            self._stop(event.at_us, f"fault #{event.id} begins")
+            if period := self._open_faults.pop(event.id, None):
+                period.end_us = event.at_us
+        elif is_new_fault(event):
+            period = Period(event.at_us, self._seen.end_us, text=format_fault(event, self._question.setup.members))
+            self._open_faults[event.id] = period
+            subject = self._question.fault
+            is_subject = subject is not None and event.id == subject.id
+            (self._seen.fault if is_subject else self._seen.other_faults).append(period)
+
+    def _on_process(self, event: ProcessChanged) -> None:
+        if event.state != "down":
+            self._stopped.discard(event.node)
+            return
+        self._stopped.add(event.node)
+        self._informed.discard(event.node)
+        self._end_rumor_if_spread(event.at_us)
+        for _, subject in list(self._open_suspicions):
+            self._end_suspicion(event.node, subject, event.at_us)
+
+    def _on_rumor(self, event: RumourLearned) -> None:
+        seen = self._seen
+        is_wanted = not seen.rumor or event.at_us <= seen.start_us  # the newest at the start, or else the next
+        if event.node == event.origin and is_wanted:
+            self._rumor_start = event
+            self._informed = set()
+            seen.rumor = [Period(event.at_us, seen.end_us, event.origin, text=event.text)]
+        start = self._rumor_start
+        if start is not None and (event.origin, event.key, event.version) == (start.origin, start.key, start.version):
+            self._informed.add(event.node)
+            self._end_rumor_if_spread(event.at_us)
+
+    def _end_rumor_if_spread(self, at_us: Micros) -> None:
+        if self._rumor_start is None or not self._informed:
+            return
+        if all(node in self._informed or node in self._stopped for node in self._question.setup.members):
+            self._rumor_start = None
+            self._seen.rumor[0].end_us = at_us
+            if at_us < self._seen.start_us:
+                self._seen.rumor = []
 
     def _end_suspicion(self, observer: NodeId, subject: NodeId, at_us: Micros) -> None:
         if period := self._open_suspicions.pop((observer, subject), None):
@@ -184,9 +259,15 @@ class Observer:
             self._record_progress(self._run.world.now)
 
     def _record_progress(self, at_us: Micros) -> None:
-        if at_us - self._progress_us >= _OUTAGE_HEARTBEATS * self._run.world.policy.raft.heartbeat_us:
+        if at_us - self._progress_us >= self._question.stall_min_us:
             self._seen.outages.append(Period(self._progress_us, at_us))
         self._progress_us = max(self._progress_us, at_us)
+
+
+def clip_periods(periods: Iterable[tuple[Micros, Micros]], start_us: Micros, end_us: Micros) -> list[Period]:
+    """Return the parts of the periods between two times."""
+    parts = [Period(max(begin_us, start_us), min(until_us, end_us)) for begin_us, until_us in periods]
+    return [part for part in parts if part.start_us < part.end_us]
 
 
 def _extend(periods: list[Period], new: Period) -> None:

@@ -3,24 +3,45 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.debug_commands import Change, DelayMessage, Drop, DropFault, LabCommand, ResizeFault
 from cluster.commands import model
+from cluster.commands.script import parse_script
 from cluster.commands.settings import SAFEGUARDS, format_setting, with_setting
+from cluster.commands.tuning import with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
-from cluster.core.types import Micros
+from cluster.core.types import MS, Micros
 from cluster.sim.branch import Branch
-from cluster.sim.overrides import Override, OverrideAction, Prolong, Reseed, RunLater, format_override, parse_override
+from cluster.sim.environment import sample_environment
+from cluster.sim.overrides import (
+    AddLabClients,
+    Override,
+    OverrideAction,
+    Prolong,
+    Reseed,
+    RunLater,
+    format_override,
+    parse_override,
+)
 from cluster.sim.questions.faults import RunFault, find_fault, format_duration
+from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_settled_time, list_rumors
 from cluster.sim.setup import Setup
+from cluster.telemetry.script.schedule import executed_command
 from cluster.text.phrases import join_words
 
-# The comparison continues for this many election timeouts after the fault: enough for an election with split votes.
-_SETTLE_TIMEOUTS = 4
+# The run forks this many heartbeats early. Each heartbeat restarts the followers' election timers, so the timers that
+# the fault meets differ between reruns, and follow a changed setting.
+_LEAD_HEARTBEATS: Final = 2
+# Clients that send less often than this would miss a short outage, and exaggerate a long one.
+_REQUEST_GAP_MAX_US: Final[Micros] = 50 * MS
+_MEAN_THINK_FACTOR: Final = 4  # think times have a long tail, so their mean is about this many times the typical one
+# An idle leader makes progress once in each heartbeat interval, so only a gap of two is a lack of progress.
+_STALL_HEARTBEATS: Final = 2
 _TUNING_PHRASES = {
     "detector": "the {} detector",
     "threshold": "a φ threshold of {}",
@@ -35,25 +56,33 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
         setup: That of the debugged branch.
         premise: The change in words, such as "without pre-vote".
         change: The override that only the changed side has.
+        changes_duration: Whether that override gives the fault another duration.
         earlier: The overrides up to `fork_step`.
         later: The other overrides, rewritten to apply to any rerun.
-        start_us, end_us: The period to compare, unless another fault begins in it.
+        adds_clients: Whether the reruns get the clients of a live lab, because the run's own send too little.
+        startup_us: The part of the fault's duration in which its node starts again.
+        start_us, end_us: The period to compare.
         differs_from_us: The time before which the change cannot matter.
         stop_reason: Why `end_us` is early, or "".
+        stall_min_us: The shortest lack of progress that counts, on both sides.
     """
 
     setup: Setup
     premise: str
     change: str
+    changes_duration: bool
     fault: RunFault | None
     fork_step: int
     fork_us: Micros
     earlier: tuple[str, ...]
     later: tuple[str, ...]
+    adds_clients: bool
+    startup_us: Micros
     start_us: Micros
     end_us: Micros
     differs_from_us: Micros
     stop_reason: str
+    stall_min_us: Micros
     seeds: int
 
     def format_override(self, action: OverrideAction) -> str:
@@ -63,55 +92,154 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
         return replace(self.setup, overrides=(*self.earlier, *lines))
 
 
+class _Subject(NamedTuple):
+    """What a question is about: a fault, a rumor, a message, or else the current moment. It begins in `step`."""
+
+    step: int
+    at_us: Micros
+    fault: RunFault | None = None
+    is_message: bool = False
+
+
 def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) -> Question:
     """Build the question that the user asks at `step`. Raise `UsageError` if the change does not apply."""
-    if isinstance(change, Drop | DelayMessage):
-        fault = None
-        first_step = _find_delivery(branch, change.message_id)
-        start_us = branch.at_us(first_step)
-        length_us = change.delay_us if isinstance(change, DelayMessage) else 0
-    elif fault := find_fault(branch, step, getattr(change, "fault_id", 0)):
-        first_step = fault.step
-        start_us = fault.at_us
-        length_us = fault.duration_us
-    else:
-        first_step = step + 1
-        start_us = branch.at_us(step)
-        length_us = 0
+    subject = _find_subject(branch, step, change)
+    fault = subject.fault
+    premise = describe_change(branch, change, fault)
+    before = branch.policy_at(subject.step - 1)
+    after = _apply_setting(before, change)
+    timing = estimate_timing(before, after)
+    startup_us = 0 if fault is None else find_startup_us(branch.setup, fault)
 
-    differs_from_us = start_us
-    if isinstance(change, DropFault | ResizeFault):
-        if fault is None:
-            raise UsageError("this run has no fault: inject one first, as in 'pause leader for 2s'")
-        change = replace(change, fault_id=fault.id)
-        if isinstance(change, ResizeFault):
-            if fault.kind == "wipe":
-                raise UsageError(f"fault #{fault.id} ({fault.text}) has no duration: try 'what if drop fault'")
-            differs_from_us += min(length_us, change.duration_us)
-            length_us = max(length_us, change.duration_us)
+    end_us = subject.at_us + timing.settle_us
+    differs_from_us = subject.at_us
+    if fault is not None:
+        end_us = find_settled_time(branch, fault, timing)
+    if isinstance(change, DelayMessage):
+        end_us += change.delay_us
+    elif isinstance(change, DropFault) and fault is not None:
+        change = DropFault(fault.id)
+    elif isinstance(change, ResizeFault) and fault is not None:
+        change = ResizeFault(fault.id, change.duration_us + startup_us)
+        differs_from_us += min(fault.duration_us, change.duration_us)
+        end_us = max(end_us, subject.at_us + change.duration_us + timing.settle_us)
+    end_us, is_complete = extend_period(branch, subject.step, end_us, timing)
+    stop_reason = "" if is_complete else "more faults follow"
 
-    fork_step = first_step - 1
-    end_us = start_us + length_us + _SETTLE_TIMEOUTS * branch.policy_at(fork_step).raft.election_max_us
+    fork_step = _choose_fork_step(branch, subject)
     later, lost_at_us = _carry_over(branch, fork_step)
-    stop_reason = ""
     if lost_at_us is not None and lost_at_us < end_us:
-        end_us = max(start_us, lost_at_us)
+        end_us = max(subject.at_us, lost_at_us)
         stop_reason = "this branch changes a message"
     return Question(
         setup=branch.setup,
-        premise=describe_change(branch, change, fault),
-        change=format_override(Override(first_step, change)),
+        premise=premise,
+        change=format_override(Override(fork_step + 1, change)),
+        changes_duration=isinstance(change, ResizeFault),
         fault=fault,
         fork_step=fork_step,
         fork_us=branch.at_us(fork_step),
-        earlier=tuple(line for line in branch.setup.overrides if parse_override(line).before <= fork_step),
+        earlier=_list_earlier(branch, fork_step),
         later=later,
-        start_us=start_us,
+        adds_clients=_has_sparse_clients(branch.setup),
+        startup_us=startup_us,
+        start_us=subject.at_us,
         end_us=end_us,
         differs_from_us=differs_from_us,
         stop_reason=stop_reason,
+        stall_min_us=_STALL_HEARTBEATS * max(before.raft.heartbeat_us, after.raft.heartbeat_us),
         seeds=seeds,
     )
+
+
+def drop_fault(branch: Branch, step: int, change: DropFault) -> tuple[RunFault, Setup]:
+    """Return the fault that the user means at `step`, and the setup of the same run without it."""
+    fault = _find_subject(branch, step, change).fault
+    assert fault is not None, "the change is to a fault"
+    later, _ = _carry_over(branch, fault.step - 1)
+    dropped = format_override(Override(fault.step, DropFault(fault.id)))
+    return fault, replace(branch.setup, overrides=(*_list_earlier(branch, fault.step - 1), *later, dropped))
+
+
+def find_startup_us(setup: Setup, fault: RunFault) -> Micros:
+    """Return how long the node took to start after this crash in the live run, or 0."""
+    origins = () if setup.reenactment is None or fault.kind != "crash" else setup.reenactment.origins
+    return next((origin.startup_us for origin in origins if origin.fault_id == fault.id), 0)
+
+
+def _find_subject(branch: Branch, step: int, change: Change) -> _Subject:
+    if isinstance(change, Drop | DelayMessage):
+        delivery_step = _find_delivery(branch, change.message_id)
+        return _Subject(delivery_step, branch.at_us(delivery_step), is_message=True)
+    if isinstance(change, LabCommand):
+        fault = find_fault(branch, step)
+        rumor = _find_rumor(branch, step)
+        policy = branch.policy_at(step)
+        changes_gossip = _apply_setting(policy, change).gossip != policy.gossip
+        if rumor is not None and (fault is None or changes_gossip):
+            return _Subject(rumor.step, rumor.at_us)
+        return _Subject(step + 1, branch.at_us(step)) if fault is None else _Subject(fault.step, fault.at_us, fault)
+    fault = find_fault(branch, step, change.fault_id)
+    if fault is None:
+        raise UsageError("this run has no fault: inject one first, as in 'pause leader for 2s'")
+    if isinstance(change, ResizeFault) and fault.kind == "wipe":
+        raise UsageError(f"fault #{fault.id} ({fault.text}) has no duration: try 'what if drop fault'")
+    return _Subject(fault.step, fault.at_us, fault)
+
+
+def _find_rumor(branch: Branch, step: int) -> Rumor | None:
+    """Return the newest rumor at `step`, which may have just been typed, or else the first that is known."""
+    rumors = list_rumors(branch)
+    started = [rumor for rumor in rumors if rumor.step <= step + 1]
+    return next(iter([*reversed(started), *rumors]), None)
+
+
+def _apply_setting(policy: Policy, change: Change) -> Policy:
+    match change:
+        case LabCommand(model.Tune(changes=changes)):
+            return with_tuning(policy, changes)
+        case LabCommand(model.SetSetting(setting=setting, value=value)):
+            return with_setting(policy, setting, value)
+    return policy
+
+
+def _choose_fork_step(branch: Branch, subject: _Subject) -> int:
+    """Return the last step that all reruns share. The subject must find the same roles in each of them."""
+    last_step = subject.step - 1
+    if subject.is_message:
+        return last_step  # in another run, the message would not exist
+    lead_us = _LEAD_HEARTBEATS * branch.policy_at(last_step).raft.heartbeat_us
+    fork_step = min(last_step, max(0, branch.step_at(max(branch.at_us(0), subject.at_us - lead_us)) or 0))
+    for node in branch.nodes:
+        for field in ("role", "term"):
+            changed = branch.trace.last_change(node, field, last_step)
+            if changed is not None and changed.step > fork_step:
+                return last_step  # an election is under way, which chance must not decide anew
+    for override in map(parse_override, branch.setup.overrides):
+        is_fault = isinstance(override.action, LabCommand) and isinstance(override.action.command, model.Fault)
+        if override.before <= subject.step and not is_fault:
+            fork_step = max(fork_step, override.before - 1)  # the question's own change must come after it
+    return fork_step
+
+
+def _list_earlier(branch: Branch, fork_step: int) -> tuple[str, ...]:
+    return tuple(line for line in branch.setup.overrides if parse_override(line).before <= fork_step)
+
+
+def _has_sparse_clients(setup: Setup) -> bool:
+    """Return whether the clients are too idle to measure an outage, unless the user has chosen their rate."""
+    commands = [executed_command(command) for _, command in parse_script("\n".join(setup.script))]
+    for override in map(parse_override, setup.overrides):
+        if isinstance(override.action, AddLabClients):
+            return False
+        if isinstance(override.action, LabCommand | RunLater):
+            commands.append(override.action.command)
+    for command in commands:
+        has_steady_writer = isinstance(command, model.Expect) and command.condition == "writes"
+        if has_steady_writer or isinstance(command, model.Workload):
+            return False
+    environment = sample_environment(setup)
+    return _MEAN_THINK_FACTOR * environment.think_us > environment.clients * _REQUEST_GAP_MAX_US
 
 
 def _find_delivery(branch: Branch, message_id: int) -> int:

@@ -1,7 +1,8 @@
 """Words the answer to a question as one sentence.
 
-The sentence always says whether there is an election. It mentions any other measure only if that shows an effect.
-Words such as "no" and "still" are used only if they are true of every rerun. Other numbers are medians.
+It names the most important effects and, if there is room, says whether there is an election.
+Words such as "no" and "still" are used only if they are true of every rerun. Its times are those of the two lanes, so
+that a reader finds them in the chart.
 """
 
 from __future__ import annotations
@@ -9,82 +10,86 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.sim.questions import measures as m
-from cluster.sim.questions.faults import format_duration
+from cluster.sim.questions.faults import format_duration, format_measured
 from cluster.sim.questions.measures import Measure, count_runs, median
 from cluster.sim.questions.observation import Observation
+from cluster.sim.questions.pair import shows_effect
 from cluster.telemetry.check_names import display_check
 
 _CLAUSES_MAX = 3  # fits three lines of 80 columns; the table below the sentence has every effect
+# For each time: the words before it, the words if it occurs in some reruns, and the clause if it occurs in none.
+_TIME_PHRASES = {
+    m.RUMOR: ("the rumor reaches every node after", "", ""),
+    m.OUTAGE: ("the outage lasts", "there is an outage", "there is no outage"),
+    m.SLOW: ("responses are slow for", "responses are slow", "no response is slow"),
+    m.DETECTION: ("the first suspicion comes after", "", ""),
+    m.TWO_LEADERS: ("two nodes act as leader for", "two nodes act as leader", "there are never two leaders"),
+}
+_ORDER = (m.VIOLATIONS, m.ELECTIONS, m.RUMOR, m.OUTAGE, m.TWO_LEADERS, m.SUSPICIONS, m.DETECTION, m.SLOW, m.TERM)
 
 
 def build_sentence(
     premise: str,
     measures: dict[str, Measure],
+    shown: int,
     changed: Sequence[Observation],
     *,
-    actual: Observation,
+    real: dict[str, int],
     shortest: Observation,
 ) -> str:
-    """Build the sentence. `actual` is the debugged run, and the comparison stops at the end of `shortest`."""
+    """Build the sentence. The chart draws the pair at `shown`, and the comparison stops at the end of `shortest`."""
     opening = premise[0].upper() + premise[1:]
     if shortest.stop_reason:
-        opening += f", in the {format_duration(shortest.end_us - shortest.start_us)} until {shortest.stop_reason}"
-    caveat = _describe_untypical_run(measures[m.ELECTIONS], m.measure(actual, shortest.end_us)[m.ELECTIONS])
-    elections = _describe_elections(measures[m.ELECTIONS], changed, is_run_typical=not caveat) + caveat
-    if not any(measure.is_effect for measure in measures.values()):
-        return f"{opening}, nothing differs by more than chance: {elections}."
-    clauses = [elections]
-    if has_futile_terms(measures):
-        if not any(measures[m.ELECTIONS].original + measures[m.ELECTIONS].changed):
-            clauses = ["no leader is elected"]  # "no election" would contradict the failed ones
-        clauses.insert(0, _describe_term(measures[m.TERM]))
-    if measures[m.VIOLATIONS].is_effect:
-        checks = sorted({name for seen in changed for name in m.list_failed_checks(seen, shortest.end_us)})
-        names = f" ({', '.join(map(display_check, checks))})" if checks else ""
-        clauses.insert(0, f"a check fails{names} {_format_runs(measures[m.VIOLATIONS])}")
-    for name, describe in _DESCRIBERS.items():
-        if name in measures and measures[name].is_effect:
-            clauses.append(describe(measures[name]))
-    *first, last = clauses[:_CLAUSES_MAX]
+        opening += f", in the first {format_duration(shortest.end_us - shortest.start_us)} ({shortest.stop_reason})"
+    effects = m.list_effects(measures)
+    elections = _describe_elections(measures[m.ELECTIONS], changed, has_real_election=real[m.ELECTIONS] > 0)
+    if not effects:
+        return f"{opening}, {_describe_sameness(measures)}: {_describe_unchanged_subject(measures, shown, elections)}."
+
+    names = [name for name in _ORDER if name in effects]
+    has_elections = any(measures[m.ELECTIONS].original + measures[m.ELECTIONS].changed)
+    if m.ELECTIONS not in names and len(names) < _CLAUSES_MAX and (has_elections or m.RUMOR not in names):
+        names.insert(0, m.ELECTIONS)
+    if m.TERM in names and measures[m.TERM].is_higher:
+        names.insert(0, names.pop())  # failed elections are the cause of the other effects
+    if m.TERM in names and not has_elections:
+        elections = "no leader is elected"  # "no election" would contradict the failed ones
+
+    clauses = []
+    for name in names[:_CLAUSES_MAX]:
+        if name == m.ELECTIONS:
+            clauses.append(elections)
+        elif name == m.VIOLATIONS:
+            checks = sorted({check for seen in changed for check in m.list_failed_checks(seen, shortest.end_us)})
+            clauses.append(_describe_violations(measures[name], checks))
+        else:
+            clauses.append(_describe_effect(name, measures[name], shown))
+    *first, last = clauses
     if first:
         last = f"and {last}"
     return ", ".join([opening, *first, last]) + "."
 
 
+def _describe_sameness(measures: dict[str, Measure]) -> str:
+    shown = [measure for name, measure in measures.items() if name != m.NO_PROGRESS]
+    if all(measure.original == measure.changed for measure in shown):
+        return "nothing changes"
+    return "nothing clearly changes"
+
+
+def _describe_unchanged_subject(measures: dict[str, Measure], shown: int, elections: str) -> str:
+    """Return what the user most likely asked about, in an answer without effects."""
+    if m.RUMOR not in measures or any(measures[m.ELECTIONS].original + measures[m.ELECTIONS].changed):
+        return elections
+    rumor = measures[m.RUMOR]
+    before = _format_time(rumor.original[shown], is_unfinished=shown in rumor.original_unfinished)
+    after = _format_time(rumor.changed[shown], is_unfinished=shown in rumor.changed_unfinished)
+    return f"the rumor reaches every node after {after}, and after {before} without the change"
+
+
 def _format_runs(measure: Measure) -> str:
-    return (
-        f"in {count_runs(measure.changed)} of {len(measure.changed)} reruns instead of {count_runs(measure.original)}"
-    )
-
-
-def _describe_untypical_run(elections: Measure, actual: int) -> str:
-    """Return a caveat if the debugged run differs from all of its reruns. The chart would then suggest an effect."""
-    if actual and not any(elections.original):
-        return " (no unchanged rerun repeats this run's election)"
-    if not actual and all(elections.original):
-        return " (unlike this run, every unchanged rerun has one)"
-    return ""
-
-
-def _describe_elections(elections: Measure, changed: Sequence[Observation], *, is_run_typical: bool) -> str:
-    total = len(elections.changed)
-    before = count_runs(elections.original)
-    after = count_runs(elections.changed)
-    if not elections.is_effect:
-        still = "still " if is_run_typical else ""
-        if before == after == 0:
-            return f"there is {still}no election"
-        if before == after == total:
-            return f"there is {still}an election"
-        return f"{after} of {total} reruns have an election ({before} without the change, which chance can explain)"
-    if after == 0:
-        return "there is no election"
-    if before == after:
-        return f"the number of elections is {_format_means(elections)}"
-    when = " after the fault ends" if all(map(_elects_only_after_fault, changed)) else ""
-    if after == total and before == 0:
-        return f"there is an election{when}"
-    return f"there is an election{when} {_format_runs(elections)}"
+    total = len(measure.changed)
+    return f"in {count_runs(measure.changed)} of {total} reruns instead of {count_runs(measure.original)}"
 
 
 def _format_means(measure: Measure) -> str:
@@ -95,63 +100,89 @@ def _format_means(measure: Measure) -> str:
     return f"{after:g} instead of {before:g} on average"
 
 
+def _format_time(duration_us: int, *, is_unfinished: bool) -> str:
+    return f"at least {format_measured(duration_us)}" if is_unfinished else format_measured(duration_us)
+
+
+def _describe_elections(elections: Measure, changed: Sequence[Observation], *, has_real_election: bool) -> str:
+    total = len(elections.changed)
+    before = count_runs(elections.original)
+    after = count_runs(elections.changed)
+    if not elections.is_effect:
+        still = "still " if has_real_election == bool(after) else ""
+        if before == after == 0:
+            return f"there is {still}no election"
+        if before == after == total:
+            return f"there is {still}an election"
+        if before == after:
+            return f"{after} of {total} reruns have an election either way"
+        return f"there is an election {_format_runs(elections)}, which may be chance"
+    if after == 0:
+        return "there is no election"
+    if m.differs_in_number(elections):
+        return f"the number of elections is {_format_means(elections)}"
+    when = " after the fault ends" if all(map(_elects_only_after_fault, changed)) else ""
+    if after == total and before == 0:
+        return f"there is an election{when}"
+    return f"there is an election{when} {_format_runs(elections)}"
+
+
 def _elects_only_after_fault(seen: Observation) -> bool:
-    return bool(seen.fault) and all(at_us >= seen.fault[0].end_us for at_us in seen.elected_at_us)
+    if not seen.fault or seen.other_faults:
+        return False
+    return all(at_us >= seen.fault[0].end_us for at_us in seen.elected_at_us)
 
 
-def has_futile_terms(measures: dict[str, Measure]) -> bool:
-    """Return whether the term differs by more than the elections that were won can explain."""
-    term = measures[m.TERM]
-    elections = measures[m.ELECTIONS]
-    extra_terms = median(term.changed) - median(term.original)
-    extra_elections = median(elections.changed) - median(elections.original)
-    return term.is_effect and extra_terms != extra_elections
+def _describe_effect(name: str, measure: Measure, shown: int) -> str:
+    if name == m.TERM:
+        return _describe_term(measure, shown)
+    if name == m.SUSPICIONS:
+        return _describe_suspicions(measure)
+    return _describe_time(name, measure, shown)
 
 
-def _describe_term(term: Measure) -> str:
-    after = median(term.changed)
-    before = median(term.original)
+def _describe_violations(violations: Measure, checks: Sequence[str]) -> str:
+    if not checks:
+        return "no check fails"
+    names = ", ".join(map(display_check, checks))
+    if m.differs_in_number(violations):
+        return f"the number of failed checks is {_format_means(violations)}"
+    return f"a check fails ({names}) {_format_runs(violations)}"
+
+
+def _describe_term(term: Measure, shown: int) -> str:
+    is_shown = shows_effect(m.TERM, term, shown)
+    before = term.original[shown] if is_shown else median(term.original)
+    after = term.changed[shown] if is_shown else median(term.changed)
     if after < before:
         return f"the highest term is {after} instead of {before}"
-    return f"failed elections raise the term to about {after} instead of {before}"
-
-
-def _describe_time(measure: Measure, happens: str, never: str) -> str:
-    after = median(measure.changed)
-    before = median(measure.original)
-    if not any(measure.changed):
-        return never
-    if not after:
-        return f"{happens} {_format_runs(measure)}"
-    if not before:
-        return f"{happens} for about {format_duration(after)}"
-    return f"{happens} for {format_duration(after)} instead of {format_duration(before)} (medians of the reruns)"
-
-
-def _describe_outage(outage: Measure) -> str:
-    return _describe_time(outage, "writes stop", "writes never stop")
-
-
-def _describe_two_leaders(overlap: Measure) -> str:
-    return _describe_time(overlap, "two nodes act as leader", "there are never two leaders")
+    return f"failed elections raise the term to {after} instead of {before}"
 
 
 def _describe_suspicions(suspicions: Measure) -> str:
     if not any(suspicions.changed):
         return "no node becomes suspected"
-    if count_runs(suspicions.changed) != count_runs(suspicions.original):
-        return f"a node becomes suspected {_format_runs(suspicions)}"
-    return f"the number of suspicions is {_format_means(suspicions)}"
+    if m.differs_in_number(suspicions):
+        return f"the number of suspicions is {_format_means(suspicions)}"
+    if all(suspicions.changed) and not any(suspicions.original):
+        return "a node becomes suspected"
+    return f"a node becomes suspected {_format_runs(suspicions)}"
 
 
-def _describe_detection(delay: Measure) -> str:
-    after = format_duration(median(delay.changed))
-    return f"the first suspicion comes after about {after} instead of {format_duration(median(delay.original))}"
-
-
-_DESCRIBERS = {
-    m.OUTAGE: _describe_outage,
-    m.SUSPICIONS: _describe_suspicions,
-    m.DETECTION: _describe_detection,
-    m.TWO_LEADERS: _describe_two_leaders,
-}
+def _describe_time(name: str, measure: Measure, shown: int) -> str:
+    lasts, happens, never = _TIME_PHRASES[name]
+    if never and not any(measure.changed):
+        return never
+    before_us = measure.original[shown]
+    after_us = measure.changed[shown]
+    is_shown = shows_effect(name, measure, shown)
+    differs_in_runs = count_runs(measure.changed) != count_runs(measure.original)
+    if happens and differs_in_runs and not (is_shown and after_us):
+        return f"{happens} {_format_runs(measure)}"
+    if not is_shown:
+        after = format_measured(median(measure.changed))
+        return f"{lasts} {after} instead of {format_measured(median(measure.original))} (medians of the reruns)"
+    after = _format_time(after_us, is_unfinished=shown in measure.changed_unfinished)
+    if not before_us:
+        return f"there is an outage of {after}" if name == m.OUTAGE else f"{lasts} {after}"
+    return f"{lasts} {after} instead of {_format_time(before_us, is_unfinished=shown in measure.original_unfinished)}"

@@ -31,13 +31,14 @@ _CopiedCommand = model.Forget | model.Get | model.Put | model.SetSetting | model
 
 
 class LiveCommand(msgspec.Struct, frozen=True):
-    """One command. `requested` has the roles that the operator used. Only a fault has the last two fields."""
+    """One command. `requested` has the roles that the operator used. Only a fault has the last three fields."""
 
     at_us: Micros
     command: Command
     requested: Command
     fault_id: int = 0
     until_us: Micros = 0
+    startup_us: Micros = 0
 
     @classmethod
     def without_roles(cls, at_us: Micros, command: Command) -> LiveCommand:
@@ -79,7 +80,7 @@ def _list_faults(run: LiveRun, includes_startup: bool) -> Iterator[LiveCommand]:
             elif end.reason in _ENDED_INDIRECTLY:
                 yield replace(planned, until_us=end.at_us)
             elif includes_startup and isinstance(command, model.Crash):
-                yield _with_end(planned, _find_startup_end(run, fault, end))
+                yield _with_startup(_with_end(planned, end.at_us), _find_startup_end(run, fault, end) - end.at_us)
             else:
                 yield _with_end(planned, end.at_us)
 
@@ -91,6 +92,20 @@ def _with_end(fault: LiveCommand, until_us: Micros) -> LiveCommand:
     command = with_duration(fault.command, until_us - fault.at_us)
     requested = with_duration(fault.requested, until_us - fault.at_us)
     return replace(fault, command=command, requested=requested, until_us=until_us)
+
+
+def _with_startup(crash: LiveCommand, startup_us: Micros) -> LiveCommand:
+    """Prolong a crash by the time that the new process took to start. A simulated process starts at once."""
+    assert isinstance(crash.command, model.Crash)
+    startup_us = round(startup_us / MS) * MS
+    for_us = model.active_duration_us(crash.command) + startup_us
+    return replace(
+        crash,
+        command=with_duration(crash.command, for_us),
+        requested=with_duration(crash.requested, for_us),
+        until_us=crash.until_us + startup_us,
+        startup_us=startup_us,
+    )
 
 
 def _parse_requested(fault: e.FaultBegan, resolved: Command) -> Command:

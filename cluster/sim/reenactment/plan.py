@@ -82,11 +82,27 @@ class LineOrigin(msgspec.Struct, frozen=True, array_like=True):
         requested_text: The command with the roles that the operator used, as in "pause leader for 2s".
         leader: The live leader at that time.
         fault_id: The live fault's number, or 0 for another command.
+        startup_us: How long the node took to start after this crash. The line's duration includes that time.
     """
 
     requested_text: str
     leader: NodeId
     fault_id: int
+    startup_us: Micros = 0
+
+
+class LiveOutcome(msgspec.Struct, frozen=True, kw_only=True):
+    """What happened live, which an answer to "what if" shows beside its reruns. It does not steer anything.
+
+    Attributes:
+        suspected_at_us: The times at which a node began to suspect another.
+        outages, slow_periods: Each is a start and an end. `outages` is None if the run has no record of its clients.
+    """
+
+    elected_at_us: list[Micros]
+    suspected_at_us: list[Micros]
+    outages: list[tuple[Micros, Micros]] | None
+    slow_periods: list[tuple[Micros, Micros]]
 
 
 class StartState(msgspec.Struct, frozen=True, kw_only=True):
@@ -112,6 +128,8 @@ class Reenactment(msgspec.Struct, frozen=True, kw_only=True):
         timer_slack_us: How far a steered election timer may exceed the policy's maximum.
         is_faithful: Whether the simulation has the live run's terms and leaders.
         fidelity: Sentences that tell the user what matches, and what does not.
+        has_lab_clients: Whether the clients behave like the live ones. It is false in a repro of version 13.
+        live: The live run up to `steered_until_us`. It is None in a repro of version 13.
     """
 
     start_us: Micros
@@ -121,6 +139,8 @@ class Reenactment(msgspec.Struct, frozen=True, kw_only=True):
     is_faithful: bool = False
     fidelity: tuple[str, ...] = ()
     timer_slack_us: Micros = 0
+    has_lab_clients: bool = False
+    live: LiveOutcome | None = None
     start: StartState
     origins: tuple[LineOrigin, ...]
     elections: ElectionCues

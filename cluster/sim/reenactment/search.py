@@ -12,18 +12,18 @@ from cluster.commands.script import LINE_TIME_MAX_US
 from cluster.commands.settings import bugs_in
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
+from cluster.sim.lab_clients import LAB_CLIENT_COUNT
 from cluster.sim.reenactment.election_cues import Timeout, find_election_cues
 from cluster.sim.reenactment.fidelity import Trial, describe_fidelity
 from cluster.sim.reenactment.gossip_cues import TraceReader
 from cluster.sim.reenactment.live_commands import LiveCommand, list_commands
 from cluster.sim.reenactment.live_run import LiveRun
-from cluster.sim.reenactment.plan import GossipCues, LineOrigin, Reenactment
+from cluster.sim.reenactment.plan import GossipCues, LineOrigin, LiveOutcome, Reenactment
 from cluster.sim.reenactment.start import find_policy, find_start_state, list_window_commands
 from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_windows
 from cluster.sim.schedule import format_timed_command
 from cluster.sim.setup import Setup, check_setup
-from cluster.telemetry.events import Event, FaultBegan, LabOpened
-from cluster.telemetry.specs import LabSpec
+from cluster.telemetry.events import Event, FaultBegan, LabOpened, SuspicionChanged
 
 # Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
 NODES_MAX: Final = 20
@@ -128,13 +128,16 @@ def _build_setup(
     gossip, timeouts = _read_trace(run, window._replace(known_us=traced_us), load_trace)
     lines = list_window_commands(run, commands, window, start.policy)
     origins = [
-        LineOrigin(line.requested.canonical(), run.election_before(line.at_us).node, line.fault_id) for line in lines
+        LineOrigin(line.requested.canonical(), run.election_before(line.at_us).node, line.fault_id, line.startup_us)
+        for line in lines
     ]
     plan = Reenactment(
         start_us=window.start_us,
         opens_at_us=fault.at_us,
         steered_until_us=window.known_us,
         end_us=window.end_us,
+        has_lab_clients=True,
+        live=_find_live_outcome(run, window),
         start=start,
         origins=tuple(origins),
         elections=find_election_cues(run, window, start.policy.raft, timeouts),
@@ -147,7 +150,7 @@ def _build_setup(
         fault_kinds=(),
         schedule=(),
         injected_bugs=bugs_in(start.policy),
-        clients=LabSpec().clients,
+        clients=LAB_CLIENT_COUNT,
         uniform_environment=True,
         script=tuple(map(_format_line, lines)),
         keep_going=True,
@@ -155,6 +158,17 @@ def _build_setup(
     )
     check_setup(setup)
     return setup
+
+
+def _find_live_outcome(run: LiveRun, window: Window) -> LiveOutcome:
+    suspicions = run.find(SuspicionChanged, window.warm_us, window.known_us)
+    service = None  # SERVICE
+    return LiveOutcome(
+        elected_at_us=[each.at_us for each in run.elections if window.warm_us < each.at_us <= window.known_us],
+        suspected_at_us=[each.at_us for each in suspicions if each.is_suspected],
+        outages=None if service is None else list(service.outages),
+        slow_periods=[] if service is None else list(service.slow_periods),
+    )
 
 
 def _format_line(line: LiveCommand) -> str:

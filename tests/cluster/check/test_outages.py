@@ -49,6 +49,12 @@ def test_fast_read_does_not_turn_a_slow_write_into_an_outage():
     assert measure((10, 210, "ok"), (211, 212, "ok", "read"), (213, 413, "ok")) == ([], [(10, 210), (213, 413)])
 
 
+def test_impatient_client_does_not_turn_slow_writes_into_an_outage():
+    patient = [(start, start + 400, "ok") for start in (0, 400, 800)]
+    impatient = [(start, start + 150, "info") for start in (0, 200, 400, 600, 800)]
+    assert measure(*patient, *impatient, (700, 701, "ok", "read")) == ([], [(0, 1_200)])
+
+
 def test_failover_on_slow_disks_is_an_outage():
     rejected = [(start, start + 1, "fail") for start in (400, 500, 600, 700)]
     slow = [(start, start + 190, "ok") for start in (0, 200, 810, 1_010)]

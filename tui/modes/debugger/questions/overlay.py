@@ -5,8 +5,9 @@ from __future__ import annotations
 from textual import events
 
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.chart import draw_chart, draw_table
+from cluster.sim.questions.chart import draw_chart, list_notes
 from cluster.sim.questions.menu import Menu
+from cluster.sim.questions.table import draw_table
 from tui.modes.debugger.questions.dialog import QuestionDialog
 from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
@@ -107,10 +108,17 @@ def _render_progress(dialog: QuestionDialog, width: int, ui: UiState) -> list[Ro
 
 
 def render_answer(answer: Answer, width: int, height: int, *, has_colour: bool) -> list[Row]:
-    """Draw the sentence, the chart and the table. Leave out blank rows if that helps them to fit."""
+    """Draw the sentence, the table, the chart and the notes. Leave out blank rows if that helps them to fit."""
     rows = wrap_to_rows(answer.sentence, width, "title", lines_max=_SENTENCE_LINES_MAX)
-    for row in ([], *draw_chart(answer, width, is_filled=has_colour), [], *draw_table(answer, width)):
-        rows.append(tuple(merge_spans(row)))
+    if warnings := list_notes(answer, is_warning=True):
+        rows += wrap_to_rows(" ".join(warnings), width, "warn", lines_max=_SENTENCE_LINES_MAX)
+    table = draw_table(answer, width)
+    notes = list_notes(answer, is_warning=False)
+    footnotes = wrap_to_rows(" ".join(notes), width, "dim", lines_max=_SENTENCE_LINES_MAX) if notes else []
+    chart = draw_chart(answer, width, height - len(rows) - len(table) - len(footnotes), is_filled=has_colour)
+    rows += [tuple(merge_spans(row)) for row in ([], *table, [], *chart)]
+    if footnotes:
+        rows += [(), *footnotes]
     while len(rows) > height and () in rows:
         rows.remove(())
     return rows

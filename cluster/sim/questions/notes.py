@@ -1,0 +1,110 @@
+"""Lists what a reader must know beside an answer, so as not to draw a wrong conclusion from it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from cluster.core.types import MS, Micros
+from cluster.sim.lab_clients import LAB_RATE
+from cluster.sim.questions import measures as m
+from cluster.sim.questions.answer import Note
+from cluster.sim.questions.faults import format_duration, format_measured
+from cluster.sim.questions.measures import Measure
+from cluster.sim.questions.pair import Pair, has_unequal_faults, list_chance_differences, list_missing_effects
+from cluster.sim.questions.question import Question
+from cluster.sim.questions.real_run import RealRun
+from cluster.text.phrases import join_words
+
+# A live client sends every 100 ms, so an outage can look that much longer or shorter. The share allows for the few
+# reruns, whose range is narrower than the true one.
+_OUTAGE_TOLERANCE_US: Final[Micros] = 100 * MS
+_OUTAGE_TOLERANCE_SHARE: Final = 0.25
+_EVENTS: Final = {
+    m.ELECTIONS: ("an", "election"),
+    m.SUSPICIONS: ("a", "suspicion"),
+    m.VIOLATIONS: ("a", "failed check"),
+}
+_NOUNS: Final = {
+    m.ELECTIONS: "elections",
+    m.TERM: "terms",
+    m.OUTAGE: "outages",
+    m.SLOW: "slow periods",
+    m.TWO_LEADERS: "leaders",
+    m.SUSPICIONS: "suspicions",
+    m.DETECTION: "suspicions",
+    m.VIOLATIONS: "checks",
+    m.RUMOR: "rumors",
+}
+
+
+def list_notes(
+    question: Question, pairs: Sequence[Pair], measures: dict[str, Measure], shown: int, real: RealRun
+) -> Iterator[Note]:
+    """Yield the notes, the most important first. The chart draws the pair at the index `shown`."""
+    plan = question.setup.reenactment
+    if plan is not None and not plan.is_faithful:
+        yield Note("differs_from_live", " ".join(plan.fidelity[:2]), is_warning=True)
+    yield from _compare_with_real_run(pairs, shown, real)
+    if names := list_chance_differences(measures, shown):
+        text = f"The two lanes' {_list_nouns(names)} differ, but that may be chance."
+        yield from (Note("lanes_differ_by_chance", text, name, is_warning=True) for name in names)
+    if names := list_missing_effects(measures, shown):
+        text = f"These two lanes do not show the effect on the {_list_nouns(names)}."
+        yield from (Note("lanes_lack_effect", text, name, is_warning=True) for name in names)
+    if unequal := sum(map(has_unequal_faults, pairs)):
+        text = f"In {unequal} of {len(pairs)} pairs, a later fault had no target on one side, such as no leader."
+        yield Note("unequal_faults", text, is_warning=has_unequal_faults(pairs[shown]))
+    yield from _describe_conditions(question, pairs[shown], real)
+
+
+def _list_nouns(names: Sequence[str]) -> str:
+    return join_words(list(dict.fromkeys(_NOUNS[name] for name in names)))
+
+
+def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> Iterator[Note]:
+    """Say where the real run lies outside the unchanged reruns, or differs from the one that is drawn."""
+    subject = "The live run" if real.is_live else "This run"
+    reruns = [m.measure(original, real.end_us) for original, _ in pairs]
+    is_outside = False
+    for name, (article, noun) in _EVENTS.items():
+        if name not in real.values:
+            continue
+        has_happened = real.values[name] > 0
+        event = f"{article} {noun}" if has_happened else f"no {noun}"
+        alike = sum((rerun[name] > 0) == has_happened for rerun in reruns)
+        if not alike:
+            is_outside = True
+            yield Note("real_run_outside", f"{subject} had {event}, unlike every rerun of it.", name, is_warning=True)
+        elif name == m.ELECTIONS and (reruns[shown][name] > 0) != has_happened:
+            text = f"{subject} had {event}, which was luck: so do {alike} of {len(reruns)} reruns of it."
+            yield Note("real_run_was_luck", text, name, is_warning=True)
+
+    # Another election explains another outage.
+    if m.OUTAGE in real.values and not is_outside:
+        real_us = real.values[m.OUTAGE]
+        lengths_us = [rerun[m.OUTAGE] for rerun in reruns]
+        tolerance_us = _OUTAGE_TOLERANCE_US + _OUTAGE_TOLERANCE_SHARE * real_us
+        if not min(lengths_us) - tolerance_us <= real_us <= max(lengths_us) + tolerance_us:
+            event = f"an outage of {format_measured(real_us)}" if real_us else "no outage"
+            text = f"{subject} had {event}, unlike every rerun of it."
+            yield Note("real_run_outside", text, m.OUTAGE, is_warning=True)
+
+
+def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Iterator[Note]:
+    if real.end_us < min(seen.end_us for seen in pair):
+        subject = "The live run is known" if real.is_live else "This run lasts"
+        yield Note("real_run_is_shorter", f"{subject} only up to +{format_measured(real.end_us - question.start_us)}.")
+    if question.startup_us:
+        text = (
+            f"Each crash lasts {format_duration(question.startup_us)} longer, because the live restart took that long."
+        )
+        yield Note("startup_included", text)
+    elif question.fault is not None and question.fault.kind == "crash" and question.changes_duration:
+        yield Note("startup_omitted", "Here a node restarts at once. A real one stays down until it has started.")
+    if question.adds_clients:
+        yield Note(
+            "clients_added", f"This run's clients are mostly idle, so the reruns add {LAB_RATE} requests a second."
+        )
+    elif not any(seen.requests for seen in pair):
+        yield Note("no_requests", "The clients are stopped, so they cannot notice an outage.", m.OUTAGE)
