@@ -18,7 +18,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.check.availability import OUTAGE_MIN_US, GapMeter, Outage
+from cluster.check.availability import IDLE_US, OUTAGE_MIN_US, GapMeter, Outage
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 
@@ -105,6 +105,8 @@ class OutageMeter:
         A gap that may still turn out to be slowness is left out. With `is_final`, it is judged by what is known.
         """
         now_us = max(now_us, self._last_us)
+        if not self._invoked_us and now_us - self._last_us >= IDLE_US:
+            self.interrupt()
         self._expire_undecided(now_us)
         unfinished = list(self._undecided) if is_final else []
         is_down = False
@@ -125,6 +127,26 @@ class OutageMeter:
             longest_outage_us=max([self._longest_outage_us, *lengths_us]),
             slow_us=self._forgotten_slow_us + sum(period.length_us for period in slow),
         )
+
+    def interrupt(self) -> None:
+        """Judge every gap by what is known, and forget the pending requests, because all clients have stopped."""
+        for undecided in self._undecided:
+            self._add_outage(undecided)
+        gap = self._find_open_gap(self._last_us)
+        if gap is not None and self._is_open_gap_an_outage(gap, is_final=True):
+            self._add_outage(gap)
+        self._undecided.clear()
+        self._invoked_us.clear()
+        self._gaps = GapMeter(on_gap=self._judge_gap)
+
+    def find_decided_us(self, now_us: Micros) -> Micros:
+        """Return the start of the first gap that `measure(now_us)` has left out, or `now_us` if there is none."""
+        if self._undecided:
+            return self._undecided[0].begin_us
+        gap = self._find_open_gap(now_us)
+        if gap is None or self._is_open_gap_an_outage(gap, is_final=False):
+            return now_us
+        return gap.begin_us
 
     # ---- gaps -------------------------------------------------------------------------------------------------------
 

@@ -82,6 +82,13 @@ def test_unfinished_gap_counts_once_it_cannot_be_slowness():
     assert (service.outage_us, service.is_down) == (1_500 * MS, True)
 
 
+def test_outage_ends_where_the_clients_stop():
+    for end_ms in (400, 1_400):
+        meter = feed(*[(start, start + 1, "fail") for start in range(0, end_ms + 1, 100)])
+        service = meter.measure(9_000 * MS)
+        assert (to_ms(service.outages), service.is_down) == ([(0, end_ms + 1)], False)
+
+
 def test_totals_never_decrease_and_periods_never_overlap():
     for seed in range(60):
         rng = random.Random(seed)
