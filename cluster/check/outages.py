@@ -50,6 +50,7 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
     outages: tuple[Period, ...]
     slow_periods: tuple[Period, ...]
     is_down: bool
+    outage_count: int
     outage_us: Micros
     longest_outage_us: Micros
     slow_us: Micros
@@ -68,6 +69,7 @@ class OutageMeter:
         self._has_writes = False
         self._undecided: list[Period] = []
         self._outages = deque[Period](maxlen=PERIODS_MAX)
+        self._outage_count = 0
         self._outage_us = self._longest_outage_us = 0
         self._late: list[Period] = []  # the periods in which a late request was pending, without the outages
         self._forgotten_slow_us: Micros = 0
@@ -123,6 +125,7 @@ class OutageMeter:
             outages=tuple(sorted([*self._outages, *unfinished])),
             slow_periods=slow,
             is_down=is_down,
+            outage_count=self._outage_count + len(unfinished),
             outage_us=self._outage_us + sum(lengths_us),
             longest_outage_us=max([self._longest_outage_us, *lengths_us]),
             slow_us=self._forgotten_slow_us + sum(period.length_us for period in slow),
@@ -202,6 +205,7 @@ class OutageMeter:
 
     def _add_outage(self, gap: Period) -> None:
         self._outages.append(gap)
+        self._outage_count += 1
         self._outage_us += gap.length_us
         self._longest_outage_us = max(self._longest_outage_us, gap.length_us)
         self._late = _subtract(self._late, [gap])

@@ -1,4 +1,4 @@
-"""Keeps a lab's *milestones*: the faults, commands, elections and other rare events from which it can be re-enacted.
+"""Keeps a lab's *milestones*: the faults, elections, outages and other rare events from which it can be re-enacted.
 
 The supervisor writes them as a recording in the run directory. A dashboard therefore holds none in memory, and has
 them all even if it attached late or was suspended. A healthy lab adds nothing to the file.
@@ -11,7 +11,7 @@ from typing import Final
 
 from cluster.core.errors import UsageError
 from cluster.session.journal import Journal
-from cluster.sim.reenactment.live_run import USED_EVENTS
+from cluster.sim.reenactment.live_run import UsedEventFilter
 from cluster.telemetry import events as e
 
 _FILE_NAME: Final = "milestones.rec"
@@ -24,14 +24,15 @@ class MilestoneJournal(Journal):
     def __init__(self, run_dir: Path) -> None:
         path = run_dir / _FILE_NAME
         super().__init__(str(path), lambda _reason: path.unlink(missing_ok=True), FILE_BYTES_MAX)
+        self._is_used = UsedEventFilter()
 
     def write(self, event: e.Event) -> None:
         if isinstance(event, e.CheckStatusChanged) and event.state != "violated":
             return  # a passing check reports its progress periodically
-        if isinstance(event, USED_EVENTS):
+        if self._is_used(event):
             super().write(event)
         # The operator can ask for the file as soon as the screen shows one of these.
-        if isinstance(event, e.LabOpened | e.FaultBegan | e.FaultEnded | e.CommandDone):
+        if isinstance(event, e.LabOpened | e.FaultBegan | e.FaultEnded | e.CommandDone | e.OpsCounted):
             self.flush()
 
 

@@ -8,17 +8,25 @@ from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.types import Micros
 from cluster.session.recorded_trace import load_recorded_run
 from cluster.session.recording import Recording
-from cluster.sim.reenactment.live_run import USED_EVENTS
+from cluster.sim.reenactment.live_run import UsedEventFilter
 from cluster.sim.reenactment.search import check_can_reenact, reenact
 from cluster.sim.setup import Setup
-from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.events import Event, LabOpened, OpsCounted
+from cluster.telemetry.history_line import HistoryLine
 
 
 def read_used_events(recording: Recording) -> list[Event]:
     """Return the events that `LiveRun` takes."""
     last = recording.event_count - 1
-    used = [event for event in recording.events(0, last) if isinstance(event, USED_EVENTS)]
+    used = filter(UsedEventFilter(), recording.events(0, last))
     return [*used, recording.event(last)]
+
+
+def add_needed_history(events: list[Event], recording: Recording) -> list[Event | HistoryLine]:
+    """Add the client history if the events do not report the outages, as in a recording of 0.10.0 or the simulator."""
+    if any(isinstance(event, OpsCounted) and event.service for event in events):
+        return [*events]
+    return [*events, *recording.history()]
 
 
 def reenact_recording(recording: Recording, fault_id: int, on_progress: Callable[[str], None]) -> Setup:
@@ -30,4 +38,5 @@ def reenact_recording(recording: Recording, fault_id: int, on_progress: Callable
     def load_trace(from_us: Micros, to_us: Micros) -> RecordedRun | None:
         return load_recorded_run(recording, (from_us, to_us)) if recording.has_trace else None
 
-    return reenact(read_used_events(recording), fault_id=fault_id, load_trace=load_trace, on_progress=on_progress)
+    events = add_needed_history(read_used_events(recording), recording)
+    return reenact(events, fault_id=fault_id, load_trace=load_trace, on_progress=on_progress)

@@ -23,7 +23,7 @@ from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
 from cluster.core.types import Micros
 from cluster.runtime.platform.processes import die_with_parent
-from cluster.session.recorded_reenactment import read_used_events, reenact_recording
+from cluster.session.recorded_reenactment import add_needed_history, read_used_events, reenact_recording
 from cluster.session.recording import Recording
 from cluster.session.rolling_trace import Segment, unpack_items
 from cluster.sim.reenactment.search import reenact
@@ -122,8 +122,9 @@ def _search(request: ReenactmentRequest) -> Setup:
         if recording.has_trace:
             return reenact_recording(recording, request.fault_id, _send_progress)
         events = read_events(recording, request.now_us)
+        with_history = add_needed_history(events, recording)
     load_trace = partial(_load_segments, events, request.segments)
-    return reenact(events, fault_id=request.fault_id, load_trace=load_trace, on_progress=_send_progress)
+    return reenact(with_history, fault_id=request.fault_id, load_trace=load_trace, on_progress=_send_progress)
 
 
 def _send_progress(text: str) -> None:

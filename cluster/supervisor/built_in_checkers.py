@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from cluster.check.invariants import Monitors
 from cluster.check.live_checker import LiveChecker
 from cluster.clock.lab_clock import LabClock
-from cluster.core.types import MS, SECOND, Micros
+from cluster.core.types import MS, SECOND, Micros, is_node_id
 from cluster.supervisor.checkers import Checkers, Publish
 from cluster.telemetry.control import AckedWritesResult, HistoryBatch
-from cluster.telemetry.events import AckedWritesVerified, Event
+from cluster.telemetry.events import AckedWritesVerified, Event, ProcessChanged
 from cluster.telemetry.history_line import RESET_OPERATION, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
@@ -48,12 +48,15 @@ class BuiltInCheckers(Checkers):
         If `now` is given, record a reset at that time in the history.
         """
         if now is not None:
-            self._record_line(HistoryLine(-1, "info", RESET_OPERATION, "", (), now, ""))
+            line = HistoryLine(-1, "info", RESET_OPERATION, "", (), now, "")
+            self._record_line(line)
+            self.stats.service.feed(self._in_lab_time(line))
         self._checker = LiveChecker()
         self.stats.reset_gap_meter()
         self._monitors = Monitors()
         self._queued_lines: list[tuple[Micros, int, HistoryLine, Micros]] = []
         self._lines_queued = 0
+        self._client_exits: list[ProcessChanged] = []  # held back like the lines
         self._key_last_used_us: dict[str, Micros] = {}
         self._overflowed = self._has_late_operation = False
         self._has_lost_writes = False
@@ -80,6 +83,8 @@ class BuiltInCheckers(Checkers):
 
     def handle_event(self, event: Event) -> None:
         """Feed an event to the invariant monitors."""
+        if isinstance(event, ProcessChanged) and event.state == "down" and not is_node_id(event.node):
+            self._client_exits.append(event)
         if self._monitors.feed(event):
             self._emit_invariant_statuses(event.at_us)
 
@@ -123,6 +128,7 @@ class BuiltInCheckers(Checkers):
         until_us = (now if received_until_us is None else received_until_us) - _HOLD_BACK_US
         while self._queued_lines and self._queued_lines[0][3] <= until_us:
             self._check_line(heapq.heappop(self._queued_lines)[2], now)
+        self._advance_service(until_us)
         self._forget_idle_keys(now)
         state = self._checker.state
         if state == "ok" and (self._overflowed or self._has_late_operation):
@@ -133,9 +139,27 @@ class BuiltInCheckers(Checkers):
         if "acked" not in self._statuses:
             self._set_status("acked", "ok", "not verified yet", 0, now)
 
+    def finish_stats(self) -> None:
+        for *_, line, _ in sorted(self._queued_lines):
+            self.stats.service.feed(self._in_lab_time(line))
+        super().finish_stats()
+
+    def _advance_service(self, until_us: Micros) -> None:
+        if self._queued_lines:  # after a stall of the supervisor, the queue holds old lines
+            until_us = min(until_us, self._queued_lines[0][0])
+        while self._client_exits and self._client_exits[0].at_us <= until_us:
+            self.stats.service.abandon_requests(self._client_exits.pop(0).node)
+        if not self._overflowed:  # the response to a pending request may have been dropped
+            self.stats.service.advance(self._to_lab_time(until_us))
+
+    def _in_lab_time(self, line: HistoryLine) -> HistoryLine:
+        lab_us = self._to_lab_time(line.at_us)  # a freeze does not count as unavailability
+        return line if lab_us == line.at_us else replace(line, at_us=lab_us)
+
     def _check_line(self, line: HistoryLine, now: Micros) -> None:
-        lab_us = self._clock.past_lab_time(line.at_us)  # a freeze does not count as unavailability
-        self.stats.gaps.feed(line if lab_us == line.at_us else replace(line, at_us=lab_us))
+        in_lab_time = self._in_lab_time(line)
+        self.stats.gaps.feed(in_lab_time)
+        self.stats.service.feed(in_lab_time)
         if line.key.startswith(SINGLE_WRITER_KEY_PREFIX):
             return  # each has a single writer, and the `acked` check covers them
         if self._overflowed:

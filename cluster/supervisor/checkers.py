@@ -40,7 +40,14 @@ class Checkers(ABC):
         self._record_line = record_line
         self._clock = clock or LabClock()
         self._statuses: dict[str, tuple[str, str, int]] = {}  # check -> (state, evidence, number checked)
-        self.stats = OperationStats()
+        self.stats = OperationStats(self._to_lab_time)
+
+    def _to_lab_time(self, at_us: Micros) -> Micros:
+        return self._clock.past_lab_time(at_us)
+
+    def finish_stats(self) -> None:
+        """End the measurement of outages, because the clients are about to stop for good."""
+        self.stats.service.finish()
 
     @abstractmethod
     def add_history(self, history: HistoryBatch, now: Micros) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.check.availability import GapMeter
+from cluster.check.service_reporter import ServiceReporter
 from cluster.core.types import Micros
 from cluster.telemetry.events import OpsCounted
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
@@ -13,19 +14,25 @@ from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 class OperationStats:
     """Accumulates the statistics for `OpsCounted` events. The caller feeds it the client history.
 
+    Args:
+        to_lab_time: Converts a machine time to the clock of the lines that `gaps` and `service` are fed.
+
     Attributes:
         counts: The number of lines of each kind: "invoke", "ok", "fail" or "info".
         latencies_us: The latencies that the caller has appended since the last `build_event`.
         gaps: Measures the periods in which clients sent requests and none succeeded. The caller feeds it each line,
             with a timestamp that excludes any time for which the user had frozen the whole cluster.
+        service: Tells the outages from the slow periods. The caller feeds it the same lines.
         target_rate: The workload's target in operations per second, for display.
         write_listeners: Each is called with the time of every acknowledged write.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, to_lab_time: Callable[[Micros], Micros] = lambda at_us: at_us) -> None:
+        self._to_lab_time = to_lab_time
         self.counts = {"invoke": 0, "ok": 0, "fail": 0, "info": 0}
         self.latencies_us: list[Micros] = []
         self.gaps = GapMeter()
+        self.service = ServiceReporter()
         self.target_rate = 0
         self.clients_starting = False
         self.write_listeners: list[Callable[[Micros], None]] = []
@@ -67,6 +74,7 @@ class OperationStats:
             unavailable_us=self._unavailable_us(),
             longest_gap_us=self._longest_gap_us(),
             unsuccessful_types=tuple(name for name, has_succeeded in self._has_succeeded.items() if not has_succeeded),
+            service=self.service.build_report(self._to_lab_time(now)),
         )
 
     def _unavailable_us(self) -> Micros:

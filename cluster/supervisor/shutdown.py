@@ -34,6 +34,7 @@ async def end_lab(
 ) -> bool:
     """Shut the lab down, send `LabClosed` to the attached clients, and return whether the shutdown was clean."""
     lab.begin_shutdown()
+    lab.checkers.finish_stats()
     lab.injector.clear(ENDED_WITH_LAB)
     if lab.fault_table.frozen:
         lab.clock.set_speed(REAL_TIME_SPEED, now_us())

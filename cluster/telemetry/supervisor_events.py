@@ -17,6 +17,7 @@ from cluster.telemetry.check_output import CheckOutput
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.exits import UnexpectedExit
 from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.traffic import KIND_BUILT_IN
 from cluster.telemetry.violations import ViolationDetail
 
@@ -221,6 +222,7 @@ class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
     longest_gap_us: Micros = 0  # the longest single such period
     unsuccessful_types: tuple[str, ...] = ()  # the operation types, such as "cas", that have not succeeded yet
     clients_starting: bool = False  # whether a new lab still waits for a workload client to connect
+    service: ServiceReport | None = None  # None in the recordings of 0.10.0 and earlier
 
 
 class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):

@@ -126,13 +126,16 @@ class UserNodeCheckers(Checkers):
         self.leader_warning = ""
         self.vacuity: VacuousRun | None = None
 
+    def _to_lab_time(self, at_us: Micros) -> Micros:
+        return self._clock.past_lab_time(at_us) - self._opened_us
+
     def add_history(self, history: HistoryBatch, now: Micros) -> None:
         # The router sends the whole history in real-time order, so the lines need no sorting.
         for line in history.lines:
             self._record_line(line)
             # In lab time, a freeze is neither an outage nor a slow read. Witnesses show the time since the lab opened.
             # The times must also stay distinct, because the batch checkers order by them.
-            self._last_line_us = max(self._clock.past_lab_time(line.at_us) - self._opened_us, self._last_line_us + 1)
+            self._last_line_us = max(self._to_lab_time(line.at_us), self._last_line_us + 1)
             in_lab_time = replace(line, at_us=self._last_line_us)
             if not self._is_finishing:
                 self._feed_check(in_lab_time)
@@ -144,6 +147,7 @@ class UserNodeCheckers(Checkers):
                 self.stats.count(line)
                 self._outages.feed(in_lab_time, "write" if line.is_write else "read")
                 self.stats.gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
+                self.stats.service.feed(in_lab_time)
                 if line.kind == "ok" and line.is_write:
                     self.stats.notify_write_acked(line.at_us)
         self.stats.latencies_us += history.latencies_us
@@ -160,15 +164,16 @@ class UserNodeCheckers(Checkers):
         self._missed_clients.record(event)
         self._record_file_check(event)
         if isinstance(event, FaultBegan | FaultEnded | ProcessChanged):
-            self.revisions.handle_event(event, self._clock.past_lab_time(event.at_us) - self._opened_us)
+            self.revisions.handle_event(event, self._to_lab_time(event.at_us))
         match event:
             case LabOpened():
                 self._opened_us = event.at_us
             case TrafficCounted():
                 self._performance.record_traffic(event)
                 self._traffic = event
+                self.stats.service.advance(self._to_lab_time(event.at_us))  # it follows the history up to its time
                 self._effects.record_traffic(event)
-                for overlap in self._overlaps.feed(event, self._clock.past_lab_time(event.at_us) - self._opened_us):
+                for overlap in self._overlaps.feed(event, self._to_lab_time(event.at_us)):
                     self._report_overlap(overlap)
             case StateViolated():
                 self._problems.record_state_violation(event)
@@ -181,12 +186,12 @@ class UserNodeCheckers(Checkers):
                 self._terms_seen += 1
             case FaultBegan() if event.kind != "every":  # only the faults that it injects can excuse a failure
                 self._faults.handle_event(event)
-                began_us = self._clock.past_lab_time(event.at_us) - self._opened_us
+                began_us = self._to_lab_time(event.at_us)
                 self._outages.faults.setdefault(event.id, replace(event, at_us=began_us))
                 self._effects.record_began(event)
             case FaultEnded() if event.id in self._faults:
                 self._faults.handle_event(event)
-                self.recovery.healed_us = self._clock.past_lab_time(event.at_us) - self._opened_us
+                self.recovery.healed_us = self._to_lab_time(event.at_us)
                 self._outages.healed_us[event.id] = self.recovery.healed_us
                 self._effects.record_ended(event.id)
 
@@ -278,6 +283,7 @@ class UserNodeCheckers(Checkers):
         notes = [*self._report_final_warnings(result), *notes]
         self._report_invalid_responses()
         now = self._read_time_us()
+        self.finish_stats()
         self._publish(self.stats.build_event(now))
         if self._options.workload:
             self._emit_status(self._check.name, result.status, now)

@@ -7,14 +7,18 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Sequence
+from functools import cached_property
 from operator import attrgetter
 from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
+from cluster.check.outages import Service
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, Role
+from cluster.sim.reenactment.live_service import LiveService, collect_reports, measure_history, summarize_report
 from cluster.telemetry import events as e
+from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.traffic import KIND_USER_NODES
 from cluster.telemetry.view import Speed
 
@@ -42,19 +46,35 @@ get_time: Final = attrgetter("at_us")
 EventT = TypeVar("EventT", bound=e.Event)
 
 
+class UsedEventFilter:
+    """Selects the events that `LiveRun` needs. Call it with every event of a lab, in order."""
+
+    def __init__(self) -> None:
+        self._report_summary: object = None
+
+    def __call__(self, event: e.Event) -> bool:
+        if not isinstance(event, e.OpsCounted):
+            return isinstance(event, USED_EVENTS)
+        previous = self._report_summary
+        self._report_summary = summarize_report(event)
+        return self._report_summary != previous
+
+
 class LiveRun:
     """A run of the built-in cluster. Raise `UsageError` for any other lab.
 
     Args:
         events: They begin with `LabOpened`. The newest one tells how long the run lasted, and may be of any type.
+            History lines among them are used only if no `OpsCounted` has a `ServiceReport`.
         anchor_us: The host time at which the clock agrees with the dashboard's, or 0 for the lab's start.
     """
 
-    def __init__(self, events: Sequence[e.Event], anchor_us: Micros = 0) -> None:
+    def __init__(self, events: Sequence[e.Event | HistoryLine], anchor_us: Micros = 0) -> None:
         lab = events[0]
         if not isinstance(lab, e.LabOpened) or lab.kind == KIND_USER_NODES:
             raise UsageError("this works only for the built-in cluster, and not for your own nodes or servers")
         self.lab = lab
+        self._events = events
         used = sorted((event for event in events if isinstance(event, USED_EVENTS)), key=get_time)
         self._speeds = _list_speeds(lab, used)
         self._shift_us = 0
@@ -89,6 +109,23 @@ class LiveRun:
         first = bisect_right(events, after_us, key=get_time)
         last = bisect_right(events, until_us, key=get_time)
         return [event for event in events[first:last] if isinstance(event, kind)]
+
+    def find_service(self, after_us: Micros = -1, until_us: Micros = FOREVER_US) -> Service | None:
+        """Return the parts of the outages and slow periods that lie in a period.
+
+        Return None if they are unknown, or if no client was running in that period.
+        """
+        return self._service.clip(after_us, until_us)
+
+    @cached_property
+    def _service(self) -> LiveService:
+        reports = [event for event in self._events if isinstance(event, e.OpsCounted) and event.service]
+        if reports:
+            return collect_reports(reports, self.to_clock, self.end_us)
+        lines = sorted((line for line in self._events if isinstance(line, HistoryLine)), key=get_time)
+        # A lab that stops kills its clients, whose last requests never complete.
+        has_stopped = any(isinstance(event, e.LabClosed) for event in self._events)
+        return measure_history(lines, self.to_clock, 0 if has_stopped else self.end_us)
 
     def election_before(self, at_us: Micros) -> e.RoleReported:
         """Return the newest election at or before a time, or else the run's first election."""

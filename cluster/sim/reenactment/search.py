@@ -24,6 +24,7 @@ from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, l
 from cluster.sim.schedule import format_timed_command
 from cluster.sim.setup import Setup, check_setup
 from cluster.telemetry.events import Event, FaultBegan, LabOpened, SuspicionChanged
+from cluster.telemetry.history_line import HistoryLine
 
 # Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
 NODES_MAX: Final = 20
@@ -43,7 +44,7 @@ def check_can_reenact(lab: LabOpened) -> None:
 
 
 def reenact(
-    events: Sequence[Event],
+    events: Sequence[Event | HistoryLine],
     *,
     fault_id: int = 0,
     load_trace: LoadTrace | None = None,
@@ -74,7 +75,7 @@ def reenact(
     return replace(best.setup, reenactment=replace(best.plan, is_faithful=best.difference is None, fidelity=fidelity))
 
 
-def _choose_fault(events: Sequence[Event], fault_id: int) -> FaultBegan:
+def _choose_fault(events: Sequence[Event | HistoryLine], fault_id: int) -> FaultBegan:
     faults = {event.id: event for event in events if isinstance(event, FaultBegan) and event.kind != "every"}
     if not faults:
         raise UsageError("this run has no fault to ask about")

@@ -16,6 +16,7 @@ def simulate_with_clients(script, seconds, seed=0, nodes=5):
     due_us = SAMPLE_INTERVAL_US
     for record in simulate_records(script, seconds, seed, nodes, clients=4):
         while record.at_us >= due_us:
+            stats.service.advance(due_us)
             events.append(stats.build_event(due_us))
             due_us += SAMPLE_INTERVAL_US
         if not isinstance(record, HistoryLine):
@@ -25,6 +26,7 @@ def simulate_with_clients(script, seconds, seed=0, nodes=5):
         history.append(line)
         stats.count(line)
         stats.gaps.feed(line)
+        stats.service.feed(line)
         if line.kind == "invoke":
             invoked_us[line.process] = line.at_us
         elif line.kind == "ok":
