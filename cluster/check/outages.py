@@ -1,7 +1,7 @@
 """Finds the outages and the slow periods in a client history. Every screen and report takes both from here.
 
 An *outage* is a gap (see `availability`) of at least `OUTAGE_MIN_US`: clients keep sending requests, and none succeeds.
-A *slow period* is one in which requests succeed, but only after that long.
+A *slow period* is one in which requests succeed, but only after that long. It ends when a write is fast again.
 
 A few clients that each wait 200 ms for a slow disk leave gaps too, and one such gap looks like a pause of 200 ms. The
 writes around it tell the two apart. After a pause, the next write is fast. On a slow disk, it takes as long again, so
@@ -66,6 +66,7 @@ class OutageMeter:
         self._failed_us: Micros = -1  # the latest failure
         self._latency_us: Micros = 0  # of the request that has just succeeded
         self._write_latency_us: Micros = 0  # of the latest successful write
+        self._written_us: Micros = 0  # when it succeeded
         self._has_writes = False
         self._undecided: list[Period] = []
         self._outages = deque[Period](maxlen=PERIODS_MAX)
@@ -96,10 +97,11 @@ class OutageMeter:
         if is_write:
             self._decide_gaps_before(request.begin_us)
         self._gaps.feed(line)
+        if self._latency_us >= OUTAGE_MIN_US:
+            self._add_late(self._join_previous_write(request))
         if is_write:
             self._write_latency_us = self._latency_us
-        if self._latency_us >= OUTAGE_MIN_US:
-            self._add_late(request)
+            self._written_us = line.at_us
 
     def measure(self, now_us: Micros = 0, *, is_final: bool = False) -> Service:
         """Return the service up to `now_us`, or up to the last record if that is later.
@@ -210,9 +212,16 @@ class OutageMeter:
         self._longest_outage_us = max(self._longest_outage_us, gap.length_us)
         self._late = _subtract(self._late, [gap])
 
+    def _join_previous_write(self, request: Period) -> Period:
+        """Extend a late request back to the previous write if that was late too, because the clients only rested."""
+        rest_us = request.begin_us - self._written_us
+        if self._write_latency_us >= OUTAGE_MIN_US and 0 < rest_us < _SLOW_GAP_MAX_US:
+            return Period(self._written_us, request.end_us)
+        return request
+
     def _add_late(self, period: Period) -> None:
         begin_us, end_us = period
-        later = []
+        later: list[Period] = []
         while self._late and self._late[-1].end_us >= begin_us:
             other = self._late.pop()
             if other.begin_us > end_us:

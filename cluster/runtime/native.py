@@ -77,6 +77,7 @@ MODULES: Final = (
     "cluster.sim.hot_keys",
     "cluster.sim.host",
     "cluster.sim.housekeeper",
+    "cluster.sim.lab_clients",
     "cluster.sim.run_checker",
     "cluster.sim.network",
     "cluster.sim.reenactment.steered_host",

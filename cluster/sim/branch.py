@@ -41,6 +41,7 @@ class Branch:
         name: "a" for the original run, and "b", "c" and so on for its variants.
         parent: The name of the branch that this one forked from, or "".
         fork_step: The step of the parent at which this branch forked.
+        asked_at_us: For the branch of a question, when the fault that it is about begins. It forks a little earlier.
         trace: The trace of the steps simulated so far.
         step_views: The dashboard's view at each of those steps.
     """
@@ -56,6 +57,7 @@ class Branch:
         self.setup = setup
         self.parent = parent
         self.fork_step = fork_step
+        self.asked_at_us: Micros = 0
         self.trace = RunTrace(PROTOCOLS)
         self._turn_recorder = TurnRecorder(self.trace.add, LabReporter(self._add_event))
         self.step_views = StepViews(self.trace, self._turn_recorder.step_times_us)

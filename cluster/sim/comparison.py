@@ -66,7 +66,9 @@ def compare_reenactments(base: Branch, other: Branch) -> Comparison:
 
 def _find_next_fault(base: Branch, other: Branch, step: int) -> RunFault | None:
     """Return the first fault after `step` that both branches have. Any other fault is part of their difference."""
-    other_times_us = {fault.at_us for fault in list_faults(other.trace) if fault.step > step}
+    asked_at_us = max(base.asked_at_us, other.asked_at_us)
+    later = [fault for fault in list_faults(other.trace) if fault.step > step and fault.at_us > asked_at_us]
+    other_times_us = {fault.at_us for fault in later}
     for fault in list_faults(base.trace):
         if fault.step > step and fault.at_us in other_times_us:
             return fault

@@ -161,6 +161,7 @@ class Debugger(BranchingDebugger[Branch]):
         setup = msgspec.structs.replace(self.run.setup, overrides=answer.overrides, keep_going=True)
         self._branches.pop(name, None)
         self._branches[name] = Branch(name, setup, self.run.name, question.fork_step)
+        self._branches[name].asked_at_us = question.start_us
         self._last_steps[name] = question.fork_step + 1
         return QuestionResult(
             step=self.step,

@@ -16,7 +16,6 @@ from cluster.telemetry.events import FaultBegan, FaultEnded
 
 _STEPS_PER_SEARCH = 1_000
 _NOUNS = {"pause": "pause", "crash": "crash", "cut": "partition", "isolate": "isolation", "wipe": "wipe"}
-_NOUNS |= {kind: f"{kind} fault" for kind in ("disk", "latency", "loss", "throttle")}
 
 
 class RunFault(msgspec.Struct, frozen=True, kw_only=True):
@@ -43,7 +42,7 @@ class RunFault(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def noun(self) -> str:
-        return _NOUNS.get(self.kind, "fault")
+        return _NOUNS.get(self.kind, f"{display_command(self.kind)} fault")
 
 
 def list_faults(trace: RunTrace, nodes: Sequence[NodeId] = ()) -> list[RunFault]:

@@ -8,6 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.check.outages import Service
 from cluster.commands.script import LINE_TIME_MAX_US
 from cluster.commands.settings import bugs_in
 from cluster.core.errors import UsageError
@@ -163,13 +164,21 @@ def _build_setup(
 
 def _find_live_outcome(run: LiveRun, window: Window) -> LiveOutcome:
     suspicions = run.find(SuspicionChanged, window.warm_us, window.known_us)
-    service = None  # SERVICE
+    service = run.find_service(window.warm_us, window.known_us)
     return LiveOutcome(
         elected_at_us=[each.at_us for each in run.elections if window.warm_us < each.at_us <= window.known_us],
         suspected_at_us=[each.at_us for each in suspicions if each.is_suspected],
-        outages=None if service is None else list(service.outages),
+        outages=None if service is None else _list_outages(service, window.known_us),
         slow_periods=[] if service is None else list(service.slow_periods),
     )
+
+
+def _list_outages(service: Service, known_us: Micros) -> list[tuple[Micros, Micros]]:
+    """List the outages. One that has not ended lasts until the end of what is known, which marks it as unfinished."""
+    outages: list[tuple[Micros, Micros]] = list(service.outages)
+    if service.is_down:
+        outages[-1] = (outages[-1][0], known_us)
+    return outages
 
 
 def _format_line(line: LiveCommand) -> str:

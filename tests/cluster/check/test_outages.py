@@ -46,7 +46,7 @@ def test_writes_that_keep_succeeding_late_are_slow():
 
 
 def test_fast_read_does_not_turn_a_slow_write_into_an_outage():
-    assert measure((10, 210, "ok"), (211, 212, "ok", "read"), (213, 413, "ok")) == ([], [(10, 210), (213, 413)])
+    assert measure((10, 210, "ok"), (211, 212, "ok", "read"), (213, 413, "ok")) == ([], [(10, 413)])
 
 
 def test_impatient_client_does_not_turn_slow_writes_into_an_outage():

@@ -2,9 +2,10 @@
 
 import pytest
 
-from cluster.core.types import SECOND
+from cluster.core.types import MS, SECOND
 from cluster.sim.questions import measures
 from cluster.sim.questions.observation import Observation, Period
+from cluster.sim.questions.pair import choose_pair, list_chance_differences
 from cluster.sim.questions.sentence import build_sentence
 
 END_US = 5 * SECOND
@@ -30,7 +31,9 @@ def test_reruns_with_an_election_are_counted_unless_each_side_is_unanimous(befor
     original = build_reruns(before)
     changed = build_reruns(after)
     compared = measures.compare_sides(original, changed, END_US)
-    sentence = build_sentence("with the change", compared, changed, actual=original[0], shortest=changed[0])
+    sentence = build_sentence(
+        "with the change", compared, 0, changed, real={measures.ELECTIONS: 0}, shortest=changed[0]
+    )
     assert sentence == f"With the change, {clause}."
 
 
@@ -44,6 +47,50 @@ def test_reruns_with_an_election_are_counted_unless_each_side_is_unanimous(befor
 )
 def test_period_counts_only_up_to_the_end_of_the_comparison(start_s, end_s, counted_s):
     period = Period(start_s * SECOND, end_s * SECOND)
-    seen = Observation(start_us=0, end_us=2 * END_US, outages=[period], stale_leaders=[period])
+    seen = Observation(start_us=0, end_us=2 * END_US, client_outages=[period], stale_leaders=[period])
     values = measures.measure(seen, END_US)
     assert values[measures.OUTAGE] == values[measures.TWO_LEADERS] == counted_s * SECOND
+
+
+def build_rerun(outage_ms, *, has_election=False):
+    outages = [Period(0, outage_ms * MS)] if outage_ms else []
+    return Observation(start_us=0, end_us=END_US, client_outages=outages, elected_at_us=[SECOND] * has_election)
+
+
+def compare_outages(before_ms, after_ms):
+    original = [build_rerun(each) for each in before_ms]
+    changed = [build_rerun(each) for each in after_ms]
+    return changed, measures.compare_sides(original, changed, END_US)
+
+
+@pytest.mark.parametrize(
+    ("before_ms", "after_ms", "clause"),
+    [
+        (200, 0, "there is no outage"),
+        (0, 200, "there is an outage of 200 ms"),
+        (1_090, 150, "the outage lasts 150 ms instead of 1.0 s"),
+        (5_000, 150, "the outage lasts 150 ms instead of at least 5.0 s"),
+    ],
+)
+def test_outage_is_worded_with_the_figures_of_the_lanes(before_ms, after_ms, clause):
+    changed, compared = compare_outages([before_ms] * 5, [after_ms] * 5)
+    sentence = build_sentence("with it", compared, 0, changed, real={measures.ELECTIONS: 0}, shortest=changed[0])
+    assert sentence == f"With it, there is still no election, and {clause}."
+
+
+@pytest.mark.parametrize(
+    ("before_ms", "after_ms", "is_effect"),
+    [(100, 110, False), (100, 120, True), (900, 950, False), (4_000, 4_200, True)],
+)
+def test_difference_in_time_must_be_noticeable(before_ms, after_ms, is_effect):
+    _, compared = compare_outages([before_ms] * 5, [after_ms] * 5)
+    assert compared[measures.OUTAGE].is_effect == is_effect
+
+
+def test_lanes_do_not_differ_where_the_table_has_no_effect():
+    elections = [(True, False), (False, True), (True, True), (False, False), (True, False)]
+    pairs = [(build_rerun(0, has_election=first), build_rerun(0, has_election=second)) for first, second in elections]
+    compared = measures.compare_sides(*zip(*pairs, strict=True), END_US)
+    assert list_chance_differences(compared, 0) == [measures.ELECTIONS]
+    assert choose_pair(pairs, compared, {measures.ELECTIONS: 1}) == 2
+    assert choose_pair(pairs, compared, {measures.ELECTIONS: 0}) == 3

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from cluster.causes.debug_commands import DropFault
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
+from cluster.sim import lab_clients
 from cluster.sim.branch import Branch
 from cluster.sim.debugger import Debugger, QuestionResult
 from cluster.sim.overrides import Reseed, format_override, parse_override, uses_new_actions
@@ -20,8 +21,13 @@ from cluster.sim.questions.observation import Observer
 from cluster.sim.questions.question import build_question
 from cluster.sim.reenactment.live_run import USED_EVENTS
 from cluster.sim.reenactment.search import reenact
+from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
+from cluster.telemetry.events import NodeReady, RoleReported, RumourLearned
+from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.specs import LabSpec, WorkloadSpec
+from cluster.workload import client, operation_chooser, router
 from tests.marks import slow_except
 
 QUIET = Setup(seed=4, nodes=3, steps=1, schedule=(), uniform_environment=True, clients=1, think_us=400 * MS)
@@ -36,6 +42,10 @@ def ask(debugger: Debugger, change: str) -> Answer:
     result = debugger.execute(f"what if {change} seeds 5")
     assert isinstance(result, QuestionResult)
     return result.what_if
+
+
+def list_codes(answer: Answer) -> list[str]:
+    return [note.code for note in answer.notes]
 
 
 def list_durations_ms(branch: Branch) -> dict[int, int]:
@@ -53,6 +63,7 @@ def test_new_overrides_round_trip_and_are_recognized() -> None:
         "reseed 3",
         "after 2s heal",
         "run for 4s",
+        "lab clients",
     ):
         line = f"before 9 {action}"
         assert format_override(parse_override(line)) == line
@@ -79,7 +90,6 @@ def test_invalid_questions_are_explained() -> None:
         "what if drop fault 9": "no fault #9",
         "what if drop m999999": "no message",
         "what if set attempts 3": "only at startup",
-        "what if fault lasts 5s": "nothing to compare: fault #2 begins after 300 ms",
     }.items():
         with pytest.raises(UsageError, match=message):
             debugger.execute(line)
@@ -114,8 +124,8 @@ def test_short_pause_causes_no_election_and_its_branch_replays() -> None:
     assert answer.sentence.startswith("With a pause of 100 ms, there is no election")
     assert answer.measures[measures.ELECTIONS] == measures.Measure((1,) * 5, (0,) * 5, 2 / 252, is_effect=True)
     # Writes resume with the new leader's first commit.
-    (outage,) = answer.original.outages
-    assert 0 <= outage.end_us - answer.original.elected_at_us[0] < 10 * MS
+    (outage,) = answer.unchanged.outages
+    assert 0 <= outage.end_us - answer.unchanged.elected_at_us[0] < 10 * MS
     assert debugger.run.name == "a"
     debugger.execute("branch b")
     assert list_durations_ms(debugger.run) == {1: 100}
@@ -144,12 +154,128 @@ def test_check_quorum_and_detector_effects_are_found() -> None:
 
 
 @pytest.mark.exhaustive
-def test_comparison_stops_at_the_next_fault() -> None:
-    answer = ask(open_script("at 0.2 pause follower for 100ms", "at 0.7 crash leader for 1s"), "drop fault 1")
-    assert answer.sentence == (
-        "Without the pause, in the 500 ms until fault #2 begins, nothing differs by more than chance: "
-        "there is still no election."
-    )
+def test_comparison_continues_through_a_later_fault() -> None:
+    debugger = open_script("at 0.2 disk followers slow 200ms for 3s", "at 0.7 crash leader for 3s")
+    answer = ask(debugger, "drop fault 1")
+    outage = answer.measures[measures.OUTAGE]
+    assert outage.is_effect
+    assert max(outage.changed) < 600 * MS
+    assert min(outage.original) > 2 * SECOND
+    assert answer.end_us > answer.changed.other_faults[0].end_us
+
+
+@pytest.mark.exhaustive
+def test_later_fault_strikes_the_leader_of_each_side() -> None:
+    answer = ask(open_script("at 0.2 pause leader for 600ms", "at 1.2 crash leader for 500ms"), "drop fault 1")
+    struck = []
+    for seen in (answer.unchanged, answer.changed):
+        (crash,) = seen.other_faults
+        leader = [period.node for period in seen.leaders if period.start_us < crash.start_us][-1]
+        assert crash.text == f"crash {leader}"
+        struck.append(leader)
+    assert struck[0] != struck[1]
+
+
+@pytest.mark.exhaustive
+def test_later_fault_without_a_target_is_reported() -> None:
+    answer = ask(open_script("at 0.2 crash leader for 1s", "at 0.25 pause leader for 1s"), "drop fault 1")
+    assert "unequal_faults" in list_codes(answer)
+
+
+@pytest.mark.exhaustive
+def test_slower_heartbeats_do_not_remove_the_outage_of_a_failover() -> None:
+    answer = ask(open_script("at 0.5 crash leader for 1s"), "set heartbeat_us 120ms")
+    assert not any(measure.is_effect for measure in answer.measures.values())
+
+
+@pytest.mark.exhaustive
+def test_late_writes_are_slow_and_not_stopped() -> None:
+    answer = ask(open_script("at 0.2 latency all 55ms for 2s", "at 0.3 expect writes for 1s"), "drop fault")
+    assert not any(answer.measures[measures.OUTAGE].original)
+    assert min(answer.measures[measures.SLOW].original) > 1_500 * MS
+    assert answer.sentence == "Without the latency fault, there is still no election, and no response is slow."
+
+
+@pytest.mark.exhaustive
+def test_outage_that_outlasts_the_comparison_is_a_lower_bound() -> None:
+    debugger = open_script("at 0.2 crash all", "at 1 expect leader within 1s")
+    answer = ask(debugger, "fault lasts 100ms")
+    assert answer.end_us == debugger.run.end_us  # and not at the end of the crash, ten minutes later
+    assert "instead of at least 1.7 s" in answer.sentence
+    assert set(answer.measures[measures.TERM].original) == {1}
+    assert debugger.execute("what if").text[0].endswith("crash all, until the run ends")
+
+
+@pytest.mark.exhaustive
+def test_changed_election_timeout_applies_to_the_first_timers() -> None:
+    debugger = open_script("at 0.5 crash leader for 500ms")
+    assert ask(debugger, "set election_max_us 4s").measures[measures.OUTAGE].is_higher
+
+
+@pytest.mark.exhaustive
+def test_question_about_gossip_follows_the_rumor() -> None:
+    debugger = open_script("at 0.5 rumor hello", setup=replace(QUIET, nodes=9))
+    debugger.execute("to 2s")
+    answer = ask(debugger, "tune fanout 1")
+    assert answer.sentence.startswith("With fanout 1, the rumor reaches every node after ")
+    learned_us = []
+    branch = replace(debugger.run.setup, overrides=answer.overrides)
+    run(branch, lambda event: isinstance(event, RumourLearned) and learned_us.append(event.at_us))
+    assert len(learned_us) == 9
+    assert measures.measure(answer.changed, answer.end_us)[measures.RUMOR] == learned_us[-1] - learned_us[0]
+
+
+@pytest.mark.exhaustive
+def test_saved_branch_with_added_clients_needs_version_14() -> None:
+    debugger = open_script(PAUSE)
+    assert "clients_added" in list_codes(ask(debugger, "drop fault"))
+    debugger.execute("branch b")
+    repro = decode_repro(encode_repro(build_repro(debugger.run.outcome())), "b.json")
+    assert repro.format == "faultline repro 14"
+    assert replay(repro)[1]
+
+
+def test_simulated_lab_clients_have_the_live_settings() -> None:
+    assert (LabSpec().clients, LabSpec().workload_rate) == (lab_clients.LAB_CLIENT_COUNT, lab_clients.LAB_RATE)
+    assert WorkloadSpec("c1", {}, (), b"", "", 0, 0).timeout_us == lab_clients.REQUEST_TIMEOUT_US
+    assert client.CATCH_UP_OPERATIONS == lab_clients.CATCH_UP_OPERATIONS
+    assert router._REDIRECTS_MAX == lab_clients.REDIRECTS_MAX
+    assert operation_chooser._READ_PERCENT == lab_clients.READ_PERCENT
+
+
+def reenact_script(*script: str, edit=lambda event: event) -> Debugger:
+    """Open a re-enactment of a simulated run, whose events stand in for those of a live lab."""
+    events = []
+    run(replace(QUIET, script=script), events.append)
+    events[0] = replace(events[0], profile="demo")
+    used = [edit(event) for event in events if isinstance(event, (*USED_EVENTS, HistoryLine))]
+    return Debugger(reenact(used, fault_id=1), lambda name, data: None)
+
+
+@pytest.mark.exhaustive
+def test_both_sides_include_the_time_that_the_live_restart_took() -> None:
+    def delay_restart(event):
+        is_restart = isinstance(event, NodeReady) and event.at_us > SECOND
+        return replace(event, at_us=event.at_us + 300 * MS) if is_restart else event
+
+    answer = ask(reenact_script("at 1 crash follower for 1s", edit=delay_restart), "fault lasts 200ms")
+    lengths_ms = [(seen.fault[0].end_us - answer.start_us) // MS for seen in (answer.unchanged, answer.changed)]
+    assert lengths_ms == [1_300, 500]
+    assert answer.premise == "with a crash of 200 ms"
+    assert "startup_included" in list_codes(answer)
+
+
+@pytest.mark.exhaustive
+def test_answer_has_the_live_run_and_repeats_that_the_simulation_differs() -> None:
+    def hide_election(event):
+        return replace(event, role="follower") if isinstance(event, RoleReported) and event.term > 1 else event
+
+    answer = ask(reenact_script("at 1 pause leader for 1s", edit=hide_election), "tune threshold 16")
+    assert answer.is_live
+    assert answer.real[measures.ELECTIONS] == 0
+    warnings = [note.text for note in answer.notes if note.is_warning]
+    assert warnings[0].startswith("This simulation differs from the live run from ")
+    assert warnings[1] == "The live run had no election, unlike every rerun of it."
 
 
 @pytest.mark.exhaustive
@@ -157,7 +283,8 @@ def test_longer_fault_outlasts_the_original_run() -> None:
     answer = ask(open_script(PAUSE), "fault lasts 12s")
     assert not answer.stop_reason
     assert answer.changed.fault[0].end_us - answer.start_us == 12 * SECOND
-    assert answer.original.end_us < answer.end_us
+    assert answer.real_end_us < answer.end_us
+    assert "real_run_is_shorter" in list_codes(answer)
 
 
 @pytest.mark.exhaustive
@@ -177,7 +304,7 @@ def test_questions_do_not_use_up_the_branches() -> None:
 @pytest.mark.parametrize("seed", slow_except(range(1, 13), [1, 2]))
 def test_unchanged_question_finds_no_effect(seed: int) -> None:
     debugger = open_script("at 0.2 loss all 60% for 1s", setup=replace(QUIET, seed=seed))
-    assert "nothing differs by more than chance" in ask(debugger, "set pre_vote on").sentence
+    assert ask(debugger, "set pre_vote on").sentence.startswith("With pre-vote, nothing changes: ")
 
 
 @pytest.mark.exhaustive
@@ -196,11 +323,7 @@ def test_chance_alone_is_rarely_called_an_effect() -> None:
 
 @pytest.mark.exhaustive
 def test_compare_of_a_reenactment_stops_at_the_next_fault() -> None:
-    events = []
-    run(replace(QUIET, script=("at 1 pause leader for 1s", "at 4 crash leader for 1s")), events.append)
-    events[0] = replace(events[0], profile="demo")
-    setup = reenact([event for event in events if type(event) in USED_EVENTS], fault_id=1)
-    debugger = Debugger(setup, lambda name, data: None)
+    debugger = reenact_script("at 1 pause leader for 1s", "at 4 crash leader for 1s")
     assert "there is no election" in ask(debugger, "fault lasts 50ms").sentence
     debugger.execute("branch b")
     result = debugger.execute("compare")

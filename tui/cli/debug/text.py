@@ -16,7 +16,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import chain
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
@@ -31,6 +31,10 @@ from tui.cli.debug.console import PdbConsole
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 from tui.cli.help_wrapping import rewrap_help
 from tui.cli.launcher_name import with_launcher_name
+
+if TYPE_CHECKING:
+    from cluster.sim.questions.answer import Answer
+    from cluster.sim.questions.question import Question
 
 
 class RunSummary(Protocol):
@@ -89,9 +93,7 @@ def run_and_report(
     if hasattr(debugger, "console"):
         debugger.console = PdbConsole(stdin_lines, uses_stderr=as_json)
     if hasattr(debugger, "answer_question"):
-        from tui.modes.debugger.questions.worker import QuestionWorker  # imports the simulator
-
-        debugger.answer_question = QuestionWorker().answer
+        debugger.answer_question = _answer_with_progress
     results, failure, code = run_commands(
         debugger, commands, echo_commands=is_multi_command and not as_json, silent=as_json
     )
@@ -118,6 +120,19 @@ def run_and_report(
     if failure or divergence_warning:
         return code if failure else UNKNOWN
     return GOOD if violation is None else VIOLATION
+
+
+def _answer_with_progress(question: Question) -> Answer:
+    from tui.cli.debug.sweep_progress import Progress
+    from tui.modes.debugger.questions.worker import QuestionWorker  # imports the simulator
+
+    progress = Progress(seed_count=0)
+    worker = QuestionWorker()
+    worker.on_progress = lambda done, total: progress.show_line(f"what if: rerun {done + 1} of {total}")
+    try:
+        return worker.answer(question)
+    finally:
+        progress.end()
 
 
 # (JSON result of each command, error message or "", exit code)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from textual.pilot import Pilot
 
@@ -50,7 +52,7 @@ async def test_menu_answers_a_question_and_opens_its_branch() -> None:
         await press_and_wait(pilot, "down", "enter")
         answer = text_of(app, "overlay")
         assert "With a pause of 100 ms, there is no election" in answer
-        assert "in 0 of 10" in answer
+        assert re.search("an election +yes +●+ +○+ +an effect", answer)
         await press_and_wait(pilot, "I", "down", "down", "down", "enter")
         await press_and_wait(pilot, *"50ms", "enter")
         assert "With a pause of 50 ms, there is no election" in text_of(app, "overlay")
