@@ -28,6 +28,8 @@ SLOTS_PER_CLIENT = 16  # single-writer keys per client
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)  # each client picks one as its request timeout
 # The chance of switching to a random node before an operation, so that a client does not stay with a deposed leader.
 NODE_SWITCH_CHANCE = 0.05
+PROCESS_STEP = 1_000  # a client's process id in the history is its number plus a multiple of this
+TIMED_OUT = "timed out"  # the error of an attempt without a response
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
 _NETWORK_LATENCY_US: Micros = 150
@@ -233,7 +235,7 @@ class Client:
             self._is_timeout_armed = True
             self._world.call_later(left_us, self._check_timeout, None)
         elif self._token:
-            self._retry_or_finish(Reply("unknown", error="timed out"), self.target)
+            self._retry_or_finish(Reply("unknown", error=TIMED_OUT), self.target)
 
     def _on_reply_arrived(self, result: _AttemptResult) -> None:
         """Count a node's reply as a delivered message, and end its attempt."""
@@ -266,7 +268,7 @@ class Client:
         self._write_history_line(kind, value, node, error, operation)
         if kind == "info":
             # After an unknown outcome, the client continues under a new process id in the history.
-            self.process += 1_000
+            self.process += PROCESS_STEP
         if self._session_request is not None:
             self._retries.finish(self._session_request)
         if reply.outcome == "ok":

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 import msgspec
 
 from cluster.core.types import Micros
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.observation import Observation
+
+DIFFERS_FROM_LIVE: Final = "differs_from_live"  # the code of a note
 
 
 class Note(msgspec.Struct, frozen=True):

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import product
 from typing import Final
 
 from cluster.core.types import MS, Micros
-from cluster.sim.lab_clients import LAB_RATE
 from cluster.sim.questions import measures as m
-from cluster.sim.questions.answer import Note
+from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Note
 from cluster.sim.questions.faults import format_duration, format_measured
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.pair import Pair, has_unequal_faults, list_chance_differences, list_missing_effects
@@ -20,6 +20,7 @@ from cluster.text.phrases import join_words
 # reruns, whose range is narrower than the true one.
 _OUTAGE_TOLERANCE_US: Final[Micros] = 100 * MS
 _OUTAGE_TOLERANCE_SHARE: Final = 0.25
+_RECOVERY_MAX_US: Final[Micros] = 250 * MS  # a client that is free to ask finds a new leader within this time
 _EVENTS: Final = {
     m.ELECTIONS: ("an", "election"),
     m.SUSPICIONS: ("a", "suspicion"),
@@ -44,7 +45,7 @@ def list_notes(
     """Yield the notes, the most important first. The chart draws the pair at the index `shown`."""
     plan = question.setup.reenactment
     if plan is not None and not plan.is_faithful:
-        yield Note("differs_from_live", " ".join(plan.fidelity[:2]), is_warning=True)
+        yield Note(DIFFERS_FROM_LIVE, " ".join(plan.fidelity[:2]), is_warning=True)
     yield from _compare_with_real_run(pairs, shown, real)
     if names := list_chance_differences(measures, shown):
         text = f"The two lanes' {_list_nouns(names)} differ, but that may be chance."
@@ -55,6 +56,7 @@ def list_notes(
     if unequal := sum(map(has_unequal_faults, pairs)):
         text = f"In {unequal} of {len(pairs)} pairs, a later fault had no target on one side, such as no leader."
         yield Note("unequal_faults", text, is_warning=has_unequal_faults(pairs[shown]))
+    yield from _explain_late_recovery(pairs[shown])
     yield from _describe_conditions(question, pairs[shown], real)
 
 
@@ -91,6 +93,20 @@ def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> 
             yield Note("real_run_outside", text, m.OUTAGE, is_warning=True)
 
 
+def _explain_late_recovery(pair: Pair) -> Iterator[Note]:
+    """Say why the chart has an outage long after an election, if the clients were waiting for the old leader."""
+    for seen in pair:
+        for outage, leader in product(seen.client_outages, seen.leaders):
+            is_early = outage.start_us < leader.start_us < outage.end_us - _RECOVERY_MAX_US
+            if not is_early or leader.end_us < outage.end_us:
+                continue
+            for timeout in seen.timeouts:
+                if timeout.node != leader.node and 0 <= outage.end_us - timeout.start_us < _RECOVERY_MAX_US:
+                    text = f"The outage outlasts the election, because clients keep waiting for {timeout.node}."
+                    yield Note("clients_wait", text, m.OUTAGE)
+                    return
+
+
 def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Iterator[Note]:
     if real.end_us < min(seen.end_us for seen in pair):
         subject = "The live run is known" if real.is_live else "This run lasts"
@@ -103,8 +119,6 @@ def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Itera
     elif question.fault is not None and question.fault.kind == "crash" and question.changes_duration:
         yield Note("startup_omitted", "Here a node restarts at once. A real one stays down until it has started.")
     if question.adds_clients:
-        yield Note(
-            "clients_added", f"This run's clients are mostly idle, so the reruns add {LAB_RATE} requests a second."
-        )
+        yield Note("clients_added", "This run's clients are mostly idle, so the reruns add a live lab's.")
     elif not any(seen.requests for seen in pair):
         yield Note("no_requests", "The clients are stopped, so they cannot notice an outage.", m.OUTAGE)

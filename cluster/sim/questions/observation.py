@@ -19,6 +19,9 @@ from cluster.check.outages import OutageMeter
 from cluster.core.errors import UsageError
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros, NodeId, Role
+from cluster.sim.clients import PROCESS_STEP, TIMED_OUT
+from cluster.sim.environment import sample_environment
+from cluster.sim.overrides import adds_lab_clients
 from cluster.sim.questions.faults import format_fault, is_new_fault
 from cluster.sim.questions.question import Question
 from cluster.sim.stepped_run import SteppedRun
@@ -63,6 +66,7 @@ class Observation(msgspec.Struct, kw_only=True):
         client_outages, slow: When no request succeeded, and when requests succeeded late.
         outages: When no leader made progress.
         requests: The number of requests that the clients sent.
+        timeouts: The moments at which a request to `node` timed out.
         rumor: The time until the first rumor had reached every running node. It can begin before `start_us`.
         suspicions: One period for each observer of the suspected `node`. It can begin before `start_us`.
         elected_at_us: The times at which a node won an election.
@@ -84,6 +88,7 @@ class Observation(msgspec.Struct, kw_only=True):
     slow: list[Period] = []
     outages: list[Period] = []
     requests: int = 0
+    timeouts: list[Period] = []
     rumor: list[Period] = []
     suspicions: list[Period] = []
     elected_at_us: list[Micros] = []
@@ -99,6 +104,9 @@ class Observer:
         self._open_suspicions: dict[tuple[NodeId, NodeId], Period] = {}
         self._open_faults: dict[int, Period] = {}
         self._meter = OutageMeter()
+        # The rare successes of idle clients would cut an outage of the added ones into pieces, at random.
+        has_added_clients = question.adds_clients or adds_lab_clients(question.setup.overrides)
+        self._ignored_clients = sample_environment(question.setup).clients if has_added_clients else -1
         self._rumor_start: RumourLearned | None = None
         self._informed: set[NodeId] = set()  # the nodes that know that rumor
         self._stopped: set[NodeId] = set()  # the nodes that are down
@@ -158,8 +166,7 @@ class Observer:
     def _on_event(self, event: Event | HistoryLine) -> None:
         seen = self._seen
         if isinstance(event, HistoryLine):
-            self._meter.feed(event)
-            seen.requests += event.kind == "invoke" and event.at_us >= seen.start_us
+            self._on_request(event)
         elif isinstance(event, FaultBegan | FaultEnded):
             self._on_fault(event)
         elif isinstance(event, RoleReported):
@@ -177,6 +184,17 @@ class Observer:
             self._on_rumor(event)
         elif isinstance(event, ProcessChanged):
             self._on_process(event)
+
+    def _on_request(self, line: HistoryLine) -> None:
+        if line.process % PROCESS_STEP <= self._ignored_clients:
+            return
+        self._meter.feed(line)
+        if line.at_us < self._seen.start_us:
+            return
+        if line.kind == "invoke":
+            self._seen.requests += 1
+        elif line.error == TIMED_OUT:
+            self._seen.timeouts.append(Period(line.at_us, line.at_us, line.node))
 
     def _on_fault(self, event: FaultBegan | FaultEnded) -> None:
         if isinstance(event, FaultEnded):

@@ -64,6 +64,9 @@ def build_sentence(
             clauses.append(_describe_violations(measures[name], checks))
         else:
             clauses.append(_describe_effect(name, measures[name], shown))
+    has_both = m.ELECTIONS in effects and names[:2] == [m.ELECTIONS, m.OUTAGE]
+    if has_both and not any(measures[m.ELECTIONS].changed + measures[m.OUTAGE].changed):
+        clauses[:2] = [f"{elections} and no outage"]
     *first, last = clauses
     if first:
         last = f"and {last}"

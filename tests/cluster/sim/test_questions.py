@@ -243,6 +243,14 @@ def test_simulated_lab_clients_have_the_live_settings() -> None:
     assert operation_chooser._READ_PERCENT == lab_clients.READ_PERCENT
 
 
+@pytest.mark.exhaustive
+def test_outage_after_the_election_is_explained_only_if_the_clients_wait() -> None:
+    for fault, is_explained in (("pause", True), ("crash", False)):
+        answer = ask(reenact_script(f"at 1 {fault} leader for 1.5s"), "drop fault")
+        assert ("clients_wait" in list_codes(answer)) == is_explained
+        assert (min(answer.measures[measures.OUTAGE].original) > 900 * MS) == is_explained
+
+
 def reenact_script(*script: str, edit=lambda event: event) -> Debugger:
     """Open a re-enactment of a simulated run, whose events stand in for those of a live lab."""
     events = []

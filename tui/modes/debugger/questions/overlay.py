@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from textual import events
 
-from cluster.sim.questions.answer import Answer
+from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Answer
 from cluster.sim.questions.chart import draw_chart, list_notes
 from cluster.sim.questions.menu import Menu
 from cluster.sim.questions.table import draw_table
@@ -20,6 +20,7 @@ from tui.widgets.themes import ThemeStyles
 _MOVES = {"up": -1, "k": -1, "down": 1, "j": 1}
 _PROGRESS_WIDTH = 40
 _SENTENCE_LINES_MAX = 6
+_LEGEND = "● it happened in that rerun.  Outage: 100 ms or more without any success."
 
 
 class QuestionScreen(Overlay):
@@ -29,7 +30,11 @@ class QuestionScreen(Overlay):
         self._choice_by_line: dict[int, int] = {}
 
     def render_header(self, ui: UiState) -> Row:
-        return (("WHAT IF", "title"), ("  simulated", "dim"))
+        result = self._dialog.result
+        remark = ("  simulated", "dim")
+        if result is not None and any(note.code == DIFFERS_FROM_LIVE for note in result.what_if.notes):
+            remark = ("  the simulation differs from the live run", "warn")
+        return (("WHAT IF", "title"), remark)
 
     def render_footer(self, rows_below: int) -> Row:
         hints = [("↑↓", "choose"), ("enter", "ask"), ("esc", "close")]
@@ -119,6 +124,8 @@ def render_answer(answer: Answer, width: int, height: int, *, has_colour: bool) 
     rows += [tuple(merge_spans(row)) for row in ([], *table, [], *chart)]
     if footnotes:
         rows += [(), *footnotes]
+    if len(rows) + 2 <= height and len(_LEGEND) <= width:
+        rows += [*([] if footnotes else [()]), ((_LEGEND, "dim"),)]
     while len(rows) > height and () in rows:
         rows.remove(())
     return rows
