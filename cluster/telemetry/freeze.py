@@ -102,6 +102,19 @@ def lab_us(view: ClusterView, at_us: Micros) -> Micros:
     return speed.lab_us + int((at_us - speed.since_us) * speed.pace)
 
 
+def machine_us(view: ClusterView, at_lab_us: Micros) -> Micros:
+    """Convert a lab time to machine time. This is the inverse of `lab_us`."""
+    if not view.speeds:
+        return at_lab_us
+    position = bisect_right(view.speeds, at_lab_us, key=lambda speed: speed.lab_us)
+    if not position:
+        return view.speeds[0].since_us + at_lab_us - view.speeds[0].lab_us
+    speed = view.speeds[position - 1]
+    if not speed.pace:
+        return speed.since_us
+    return speed.since_us + int((at_lab_us - speed.lab_us) / speed.pace)
+
+
 def lab_duration_us(view: ClusterView, since_us: Micros, until_us: Micros) -> Micros:
     """Return the lab time between two machine times."""
     return max(0, lab_us(view, until_us) - lab_us(view, since_us))

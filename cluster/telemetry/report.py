@@ -26,6 +26,7 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.rumours import measure_spread_us
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, list_line_notes, repetition_client_name
+from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
 from cluster.telemetry.stalls import StallReport, StallSummary
 from cluster.telemetry.traffic import CrashObserved, RunChecked, StderrLogged
@@ -323,6 +324,19 @@ class Reporter:
         return round(self.view.ops.unavailable_us / 1000, 1) if self.view.ops else None
 
     @property
+    def service(self) -> ServiceReport | None:
+        return self.view.ops.service if self.view.ops else None
+
+    def _service_fields(self) -> dict[str, float | None]:
+        service = self.service
+        return {
+            "outage_count": service.outage_count if service else None,
+            "outage_total_ms": round(service.outage_us / 1000, 1) if service else None,
+            "outage_longest_ms": round(service.longest_outage_us / 1000, 1) if service else None,
+            "slow_total_ms": round(service.slow_us / 1000, 1) if service else None,
+        }
+
+    @property
     def acked_lost(self) -> int | None:
         # The maximum over all counts, because a later write to a slot hides an earlier loss.
         return self._acked_lost_max if self.view.acked else None
@@ -405,6 +419,7 @@ class Reporter:
             "gossip": {"rounds": self._max_gossip_rounds(), "convergence_ms": self._convergence_ms()},
             "unavailable_ms": self.longest_gap_ms,
             "unavailable_total_ms": self.unavailable_ms,
+            **self._service_fields(),
             "telemetry_lost": view.lost,
             "warnings": msgspec.to_builtins(self.list_warnings()),
             "closed": view.closed or None,

@@ -32,6 +32,7 @@ from cluster.telemetry.work import Work
 _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
     *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
+    *("outage_count", "outage_total_ms", "outage_longest_ms", "slow_total_ms"),
 )
 _LOST_WRITES_PREFIX = "lost_writes."  # the metric "lost_writes.n2" counts the lost writes that n2 acknowledged
 

@@ -14,6 +14,19 @@ def format_duration(duration_us: int) -> str:
     return f"{duration_us / 1000:.0f} ms" if duration_us < 1_000_000 else f"{duration_us / 1_000_000:.1f} s"
 
 
+def format_elapsed(span_us: int) -> str:
+    """Format a duration as a clock would, rounded down: `420 ms`, `3.2 s`, `1:45`, `2:03:10`."""
+    if span_us < 1_000_000:
+        return f"{max(0, span_us) // 1_000} ms"
+    if span_us < 100_000_000:
+        # Truncate: 99.96 s must not read 100.0 s beside a clock that shows 1:39.
+        tenths = span_us // 100_000
+        return f"{tenths // 10}.{tenths % 10} s"
+    minutes, seconds = divmod(span_us // 1_000_000, 60)
+    hours, minutes = divmod(minutes, 60)
+    return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
+
+
 def format_minutes(seconds: float) -> str:
     """Format a duration as `1:05`, rounded down. A negative duration is `0:00`."""
     minutes, rest = divmod(max(0, int(seconds)), 60)

@@ -6,13 +6,15 @@ from collections import Counter
 
 from msgspec.structs import replace
 
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.bounded import keep_newest
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.impact.meter import measure, take_reading
-from cluster.telemetry.impact.model import Episode, Harm, Impact, Interval, Level, Source, Tally
+from cluster.telemetry.impact.meter import measure, take_reading, with_totals
+from cluster.telemetry.impact.model import Episode, Harm, Impact, Interval, Level, Reading, Source, Tally
+from cluster.telemetry.run_story.causes import AFTERMATH_US
 from cluster.telemetry.run_story.model import Entry, Story, list_effects
+from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import FAULTS_MAX, PAST_FAULTS_MAX, SAMPLE_INTERVAL_US, ClusterView, PastFault
 
@@ -20,8 +22,9 @@ INTERVALS_MAX = 1_800  # a quarter of an hour
 OLDER_FAULTS_MAX = 400
 PARTNERS_MAX = 8
 _TALLIES_MAX = FAULTS_MAX + PAST_FAULTS_MAX + OLDER_FAULTS_MAX
-# Requests that a fault has held up can time out after its end, and a node that returns can cause an election.
-_AFTERMATH_US: Micros = 3 * SECOND
+_INTERVAL_MIN_US: Micros = SAMPLE_INTERVAL_US // 2  # a shorter one has no meaningful rate
+_WAITING_MAX = 10  # a gap is decided within three seconds, unless the reports of the clients have stopped
+_LEAD_US: Micros = 100 * MS  # a gap starts with the request that a fault holds up, which was sent before the fault
 _MAIN_SHARE_MIN = 0.8  # a fault that misses more of an episode cannot explain it by itself
 # A client that attaches receives the whole view in one frame, so an old entry keeps only a few small effects.
 _KEPT_EFFECTS_MAX = 6
@@ -49,29 +52,66 @@ def list_main_faults(episode: Episode) -> list[int]:
 
 
 def with_interval(view: ClusterView, at_us: Micros) -> ClusterView:
-    """Measure the interval that ends at `at_us`, unless it is too short to have a meaningful rate."""
+    """Add the interval that ends at `at_us`, unless it is too short, and measure those that need wait no longer."""
     impact = view.impact
-    last = impact.meter.reading
+    last = impact.newest_reading
     length_us = lab_duration_us(view, last.at_us, at_us)
-    if view.frozen or length_us < SAMPLE_INTERVAL_US // 2:
+    report = view.ops.service if view.ops else None
+    is_final = report is not None and report.is_final
+    if view.frozen or (length_us < _INTERVAL_MIN_US and not is_final):
         return view
     reading = take_reading(view, at_us)
     has_stopped = reading.source is Source.APPLICATION and view.traffic.phase != PHASE_RUNNING
     if not last.at_us or reading.source is not last.source or has_stopped:
-        return replace(view, impact=replace(impact, meter=replace(impact.meter, reading=reading)))
+        return replace(view, impact=replace(impact, meter=replace(impact.meter, reading=reading), waiting=()))
 
-    present = _list_faults_since(view, last.at_us)
-    faults = _add_recent_faults(view, present, last.at_us)
+    rate = max(0, reading.ok - last.ok) * SECOND / max(length_us, _INTERVAL_MIN_US)
+    intervals = (*impact.intervals, Interval(last.at_us, at_us, rate, Level.HEALTHY))[-INTERVALS_MAX:]
+    view = replace(view, impact=replace(impact, intervals=intervals, waiting=(*impact.waiting, reading)))
+    if report is None or reading.source is not Source.WORKLOAD:
+        return _with_harm(view, reading)
+    view = _with_reported_harm(view, report, at_us)
+    is_unserved = not rate and reading.pending > 0
+    is_undecided = bool(view.impact.waiting) and (is_unserved or report.is_down or bool(report.likely_outages))
+    return replace(view, impact=replace(view.impact, is_undecided=is_undecided))
+
+
+def _with_reported_harm(view: ClusterView, report: ServiceReport, at_us: Micros) -> ClusterView:
+    """Measure the waiting intervals that the report covers."""
+    # An outage that is over is shown in full at once, as EVENTS shows it.
+    is_new = report.outage_us > (view.impact.meter.reading.outage_us or 0)
+    has_recovered = is_new and not report.is_down and not report.likely_outages
+    for reading in view.impact.waiting:
+        until_us = report.now_us - lab_duration_us(view, reading.at_us, at_us)
+        is_overdue = len(view.impact.waiting) > _WAITING_MAX
+        if until_us > report.decided_us and not (has_recovered or is_overdue):
+            break
+        view = _with_harm(view, with_totals(reading, view.impact.meter.reading, report, until_us))
+    return view
+
+
+def _with_harm(view: ClusterView, reading: Reading) -> ClusterView:
+    """Measure the oldest waiting interval, which ends with `reading`."""
+    impact = view.impact
+    position = len(impact.intervals) - len(impact.waiting)
+    interval = impact.intervals[position]
+    length_us = lab_duration_us(view, interval.began_us, interval.ended_us)
+    present = _list_faults(view, interval.began_us, interval.ended_us)
+    faults = _add_recent_faults(view, present, interval)
     meter, harm = measure(impact.meter, reading, length_us, has_faults=bool(faults))
-    rate = max(0, reading.ok - last.ok) * SECOND / length_us
-    interval = Interval(last.at_us, at_us, rate, classify_harm(harm))
+    if not faults and (harm.outage_us or harm.slow_us):
+        faults = tuple(sorted(_list_faults(view, interval.ended_us, interval.ended_us + _LEAD_US)))
+
+    interval = replace(interval, level=classify_harm(harm))
+    earlier = impact.intervals[:position]
     if harm.cost_us and faults:
-        impact = _add_to_episode(impact, interval, harm, faults)
+        is_after_outage = bool(earlier) and earlier[-1].level is Level.OUTAGE
+        impact = _add_to_episode(impact, interval, harm, faults, is_after_outage=is_after_outage)
         impact = _add_to_tallies(impact, harm, faults)
-    elif rate and present:
+    elif interval.rate and present:
         impact = _add_healthy_time(impact, length_us, present)
-    intervals = (*impact.intervals, interval)[-INTERVALS_MAX:]
-    return replace(view, impact=replace(impact, meter=meter, intervals=intervals))
+    intervals = (*earlier, interval, *impact.intervals[position + 1 :])
+    return replace(view, impact=replace(impact, meter=meter, intervals=intervals, waiting=impact.waiting[1:]))
 
 
 def classify_harm(harm: Harm) -> Level:
@@ -80,21 +120,22 @@ def classify_harm(harm: Harm) -> Level:
     return Level.DEGRADED if harm.cost_us else Level.HEALTHY
 
 
-def _list_faults_since(view: ClusterView, since_us: Micros) -> set[int]:
+def _list_faults(view: ClusterView, since_us: Micros, until_us: Micros) -> set[int]:
     faults = [active.fault for active in view.faults.values()]
     for past in reversed(view.past_faults):
         if past.ended_us < since_us:
             break
         faults.append(past.fault)
-    return {fault.id for fault in faults if not is_schedule(fault)}
+    return {fault.id for fault in faults if fault.at_us <= until_us and not is_schedule(fault)}
 
 
-def _add_recent_faults(view: ClusterView, present: set[int], began_us: Micros) -> tuple[int, ...]:
+def _add_recent_faults(view: ClusterView, present: set[int], interval: Interval) -> tuple[int, ...]:
     """Return the faults that could explain harm in an interval: the `present` ones, and some that have ended."""
     latest = view.impact.latest
-    recent = _list_faults_since(view, began_us - _AFTERMATH_US)
-    # Harm is reported up to an interval late, so a short fault can be over by then.
-    just_ended = _list_faults_since(view, began_us - SAMPLE_INTERVAL_US)
+    began_us = interval.began_us
+    recent = _list_faults(view, began_us - AFTERMATH_US, interval.ended_us)
+    # A request can fail up to an interval late, so a short fault can be over by then.
+    just_ended = _list_faults(view, began_us - SAMPLE_INTERVAL_US, interval.ended_us)
     if latest.ended_us != began_us:
         faults = just_ended or recent
     elif present or view.impact.meter.was_serving:
@@ -105,9 +146,11 @@ def _add_recent_faults(view: ClusterView, present: set[int], began_us: Micros) -
     return tuple(sorted(faults))
 
 
-def _add_to_episode(impact: Impact, interval: Interval, harm: Harm, faults: tuple[int, ...]) -> Impact:
+def _add_to_episode(
+    impact: Impact, interval: Interval, harm: Harm, faults: tuple[int, ...], *, is_after_outage: bool
+) -> Impact:
     episode = impact.latest
-    follows_outage = episode.ended_us == interval.began_us and impact.intervals[-1].level is Level.OUTAGE
+    follows_outage = episode.ended_us == interval.began_us and is_after_outage
     is_same_outage = follows_outage and interval.level is Level.OUTAGE
     if not is_same_outage and faults != episode.last_faults:
         episode = Episode()

@@ -1,9 +1,4 @@
-"""Measures the harm between two readings of the request counters.
-
-A workload reports an outage late. If the leader is paused for a second, all clients wait, and `unavailable_us` grows
-only when the first of them gives up. So an interval in which they all wait counts at once, as an *advance*, which is
-deducted from the later report.
-"""
+"""Measures the harm between two readings of the request counters."""
 
 from __future__ import annotations
 
@@ -13,19 +8,18 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.impact.model import Baseline, Harm, Meter, Reading, Source
+from cluster.telemetry.service_report import Periods, ServiceReport
 from cluster.telemetry.view import ClusterView
 
-# A busy machine can double a median of a few milliseconds. A slow interval must exceed both of these.
-_SLOW_FACTOR = 3
-_SLOW_MARGIN_US: Micros = 25 * MS
-_GAP_LATENCY_MIN_US: Micros = 50 * MS  # from this median on, some responses take the 100 ms that count as unavailable
-_SLOW_MAX_US: Micros = SECOND  # clients commonly give up by then, so a longer wait is an outage
-_HICCUP_US: Micros = 150 * MS  # a busy machine causes shorter gaps without any fault
 # Without a workload, silence is only an outage if the last intervals before the fault each had several requests.
 _STEADY_INTERVALS = 3
 _STEADY_REQUESTS = 3
 _BASELINE_INTERVALS = 10  # the baseline forgets the cluster's start within seconds
 _NOISE_DEVIATIONS = 3  # some workloads always have failures, such as conflicts, and their number varies
+# For `_estimate_outage`:
+_GAP_LATENCY_MIN_US: Micros = 50 * MS  # from this median on, some responses take the 100 ms that count as unavailable
+_SLOW_MAX_US: Micros = SECOND  # clients commonly give up by then, so a longer wait is an outage
+_HICCUP_US: Micros = 150 * MS  # a busy machine causes shorter gaps without any fault
 
 
 def take_reading(view: ClusterView, at_us: Micros) -> Reading:
@@ -48,8 +42,19 @@ def take_reading(view: ClusterView, at_us: Micros) -> Reading:
         failed=failed,
         unavailable_us=ops.unavailable_us,
         pending=ops.invoked - ops.ok - failed if has_clients else 0,
-        latency_us=ops.p50_us or view.impact.meter.reading.latency_us,
+        latency_us=ops.p50_us or view.impact.newest_reading.latency_us,
     )
+
+
+def with_totals(reading: Reading, last: Reading, report: ServiceReport, until_us: Micros) -> Reading:
+    """Return the reading with the report's totals as they stood at `until_us`, on the report's clock."""
+    outage_us = report.outage_us - _sum_after(report.outages, until_us)
+    slow_us = report.slow_us - _sum_after(report.slow_periods, until_us)
+    return replace(reading, outage_us=max(outage_us, last.outage_us or 0), slow_us=max(slow_us, last.slow_us))
+
+
+def _sum_after(periods: Periods, after_us: Micros) -> Micros:
+    return sum(end_us - max(begin_us, after_us) for begin_us, end_us in periods if end_us > after_us)
 
 
 def measure(meter: Meter, reading: Reading, length_us: Micros, *, has_faults: bool) -> tuple[Meter, Harm]:
@@ -61,24 +66,32 @@ def measure(meter: Meter, reading: Reading, length_us: Micros, *, has_faults: bo
         baseline = _update_baseline(baseline, ok, failed, reading.latency_us)
 
     outage_us = advance_us = 0
-    if reading.source is Source.WORKLOAD:
-        outage_us, advance_us = _measure_outage(meter, reading, length_us)
+    if reading.outage_us is not None:
+        outage_us = reading.outage_us - (meter.reading.outage_us or 0)
+    elif reading.source is Source.WORKLOAD:
+        outage_us, advance_us = _estimate_outage(meter, reading, length_us)
     elif not ok and (reading.is_blocked or baseline.busy_streak >= _STEADY_INTERVALS):
         outage_us = length_us
     harm = Harm(outage_us)
+    if baseline.is_fast:
+        harm = replace(harm, slow_us=reading.slow_us - meter.reading.slow_us)
 
     serving_us = max(0, length_us - outage_us)
     expected = baseline.failed_share * (ok + failed)
     if failed > expected + _NOISE_DEVIATIONS * sqrt(expected * (1 - baseline.failed_share)):
-        harm = replace(harm, failed=failed, failing_us=serving_us * failed // (ok + failed))
-    slow_from_us = max(_SLOW_FACTOR * baseline.latency_us, baseline.latency_us + _SLOW_MARGIN_US)
-    if serving_us and (ok or reading.pending) and reading.latency_us > slow_from_us:
-        harm = replace(harm, slow_us=serving_us, latency_us=reading.latency_us)
+        failing_us = length_us * failed // (ok + failed)
+        harm = replace(harm, failed=failed, failing_us=max(0, failing_us - outage_us))
+    if serving_us and (ok or reading.pending) and reading.latency_us > baseline.slower_from_us:
+        harm = replace(harm, slower_us=serving_us, latency_us=reading.latency_us)
     return Meter(reading, baseline, advance_us, was_serving=ok > 0), harm
 
 
-def _measure_outage(meter: Meter, reading: Reading, length_us: Micros) -> tuple[Micros, Micros]:
-    """Return a workload's outage in the interval, and the new advance."""
+def _estimate_outage(meter: Meter, reading: Reading, length_us: Micros) -> tuple[Micros, Micros]:
+    """Return the outage in an interval of a recording that has no `ServiceReport`, and the new advance.
+
+    If the leader is paused for a second, all clients wait, and `unavailable_us` grows only when the first of them gives
+    up. So an interval in which they all wait counts at once, as an *advance*, which is deducted from the later report.
+    """
     last = meter.reading
     reported_us = max(0, reading.unavailable_us - last.unavailable_us)
     outage_us = max(0, reported_us - meter.advance_us)

@@ -6,11 +6,15 @@ from enum import StrEnum, auto
 
 import msgspec
 
-from cluster.core.types import Micros
+from cluster.core.types import MS, Micros
 from cluster.telemetry.run_story.model import Entry
 
 # A late response is still a response, so ten seconds of them rank like an outage of one second.
 SLOWNESS_DISCOUNT = 10
+# A busy machine can double a median of a few milliseconds. A slower interval must exceed both of these.
+_SLOWER_FACTOR = 3
+_SLOWER_MARGIN_US: Micros = 25 * MS
+_SLOW_RESPONSE_US: Micros = 100 * MS  # as in `cluster.check.outages`
 
 
 class Source(StrEnum):
@@ -34,25 +38,32 @@ class Harm(msgspec.Struct, frozen=True, array_like=True, gc=False):
         outage_us: The time in which no request succeeded.
         failed: The requests that failed or timed out.
         failing_us: The time outside outages, multiplied by the share of the requests that failed in it.
-        slow_us: The time in which the median latency was far above the usual. `latency_us` is the highest such median.
+        slower_us: The time in which the median latency was far above the usual. `latency_us` is the highest median.
+        slow_us: The slow periods, unless the system is always slow. They can overlap with `slower_us`.
     """
 
     outage_us: Micros = 0
     failed: int = 0
     failing_us: Micros = 0
-    slow_us: Micros = 0
+    slower_us: Micros = 0
     latency_us: Micros = 0
+    slow_us: Micros = 0
+
+    @property
+    def delay_cost_us(self) -> Micros:
+        return max(self.slow_us, self.slower_us) // SLOWNESS_DISCOUNT
 
     @property
     def cost_us(self) -> Micros:
         """The length of an equally bad outage, by which harm is ranked."""
-        return self.outage_us + self.failing_us + self.slow_us // SLOWNESS_DISCOUNT
+        return self.outage_us + self.failing_us + self.delay_cost_us
 
     def __add__(self, other: Harm) -> Harm:
         return Harm(
             outage_us=self.outage_us + other.outage_us,
             failed=self.failed + other.failed,
             failing_us=self.failing_us + other.failing_us,
+            slower_us=self.slower_us + other.slower_us,
             slow_us=self.slow_us + other.slow_us,
             latency_us=max(self.latency_us, other.latency_us),
         )
@@ -78,6 +89,9 @@ class Reading(msgspec.Struct, frozen=True, array_like=True, gc=False):
     pending: int = 0
     latency_us: Micros = 0
     is_blocked: bool = False  # the cluster is known to be unable to commit
+    # The totals of the `ServiceReport`, as they stood at `at_us`. They are filled in when the wait ends.
+    outage_us: Micros | None = None
+    slow_us: Micros = 0
 
 
 class Baseline(msgspec.Struct, frozen=True, array_like=True):
@@ -88,9 +102,18 @@ class Baseline(msgspec.Struct, frozen=True, array_like=True):
     busy_streak: int = 0
     intervals: int = 0
 
+    @property
+    def slower_from_us(self) -> Micros:
+        return max(_SLOWER_FACTOR * self.latency_us, self.latency_us + _SLOWER_MARGIN_US)
+
+    @property
+    def is_fast(self) -> bool:
+        """Whether a slow period is unusual, and so may be the work of a fault."""
+        return self.slower_from_us <= _SLOW_RESPONSE_US
+
 
 class Meter(msgspec.Struct, frozen=True, array_like=True):
-    """`advance_us` is the outage that has been counted, but that the clients have yet to report."""
+    """`reading` ends the last measured interval. `advance_us` is for old recordings (see `meter._estimate_outage`)."""
 
     reading: Reading = Reading()
     baseline: Baseline = Baseline()
@@ -128,10 +151,21 @@ class Episode(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Impact(msgspec.Struct, frozen=True):
-    """`tallies` are by fault ID. `worst` can be the `latest` episode."""
+    """`tallies` are by fault ID. `worst` can be the `latest` episode.
+
+    Attributes:
+        waiting: The readings that end the newest `intervals`, whose harm is not measured yet.
+        is_undecided: Whether the clients are in a gap that may yet be added to the harm.
+    """
 
     meter: Meter = Meter()
     intervals: tuple[Interval, ...] = ()
     tallies: dict[int, Tally] = {}
     latest: Episode = Episode()
     worst: Episode = Episode()
+    waiting: tuple[Reading, ...] = ()
+    is_undecided: bool = False
+
+    @property
+    def newest_reading(self) -> Reading:
+        return self.waiting[-1] if self.waiting else self.meter.reading

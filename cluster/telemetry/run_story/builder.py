@@ -34,8 +34,8 @@ from cluster.telemetry.run_story.model import (
     Story,
     has_effect,
 )
+from cluster.telemetry.run_story.service import on_operations
 from cluster.telemetry.script.leader_request import future_voters
-from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
 from cluster.text.phrases import format_count
@@ -255,7 +255,7 @@ def _update_quorum(story: Story, view: ClusterView, cause: EntryId, at_us: Micro
         )
         if has_quorum and story.election_cause is not None:  # the election had to wait for this repair
             story = replace(story, election_cause=cause)
-        return replace(story, has_quorum=has_quorum, outage_cause=cause if has_quorum else None)
+        return replace(story, has_quorum=has_quorum, commit_cause=cause if has_quorum else None)
     leader = _newest_leader(view)
     if story.election_cause is not None or causes.is_stopped(leader, story.active_obstacles):
         return story
@@ -289,7 +289,7 @@ def _on_election(event: events.RoleReported, before: ClusterView, view: ClusterV
             cause = ALONE
     story = story.with_effect(cause, Effect(EffectKind.ELECTED, event.at_us, (event.node,), term=event.term))
     if before.leader_terms and not view.has_user_nodes:
-        story = replace(story, outage_cause=cause or None)
+        story = replace(story, commit_cause=cause or None)
     return replace(story, election_cause=None)
 
 
@@ -315,29 +315,10 @@ def _on_step_down(event: events.RoleReported, view: ClusterView) -> Story:
 
 def _on_commit(event: events.LeaderCommit, before: ClusterView, view: ClusterView) -> Story:
     story = view.story
-    if story.outage_cause is None or event.node != _newest_leader(view):
+    if story.commit_cause is None or event.node != _newest_leader(view):
         return story
-    story = story.with_effect(story.outage_cause, Effect(EffectKind.WRITES_BACK, event.at_us))
-    return replace(story, outage_cause=None)
-
-
-def _on_operations(event: events.OpsCounted, before: ClusterView, view: ClusterView) -> Story:
-    """Follow the availability of a user's system, which only its clients can measure."""
-    story = view.story
-    last = before.ops
-    if not view.has_user_nodes or view.frozen or last is None or not last.ok:
-        return story
-    leader = _newest_leader(view)
-    if story.outage_cause is None:
-        if view.traffic.phase != PHASE_RUNNING or event.ok > last.ok or event.unavailable_us <= last.unavailable_us:
-            return story
-        cause = causes.explain_outage(view, leader, event.at_us)
-        return replace(story.with_effect(cause, Effect(EffectKind.REQUESTS_STALLED, event.at_us)), outage_cause=cause)
-    if event.ok == last.ok:
-        return story
-    repairs = [each.repair for each in story.obstacles if each.cause == story.outage_cause]
-    cause = max(repairs, default=ALONE) or story.outage_cause
-    return replace(story.with_effect(cause, Effect(EffectKind.REQUESTS_BACK, event.at_us)), outage_cause=None)
+    story = story.with_effect(story.commit_cause, Effect(EffectKind.WRITES_BACK, event.at_us))
+    return replace(story, commit_cause=None)
 
 
 # ---- gossip ---------------------------------------------------------------------------------------------------------
@@ -441,7 +422,7 @@ _HANDLERS: dict[type, Callable[[Any, ClusterView, ClusterView], Story]] = {
     events.UnexpectedExit: _on_exit,
     events.RoleReported: _on_role,
     events.LeaderCommit: _on_commit,
-    events.OpsCounted: _on_operations,
+    events.OpsCounted: on_operations,
     events.SuspicionChanged: _on_suspicion,
     events.RumourLearned: _on_rumour,
     events.NodeForgotten: lambda event, before, view: _update_waiting(view.story, view),

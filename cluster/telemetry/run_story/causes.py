@@ -23,14 +23,17 @@ from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.overload import overload_delay_us
 from cluster.telemetry.quorum import quorum_size, voters_of
 from cluster.telemetry.reachability import find_blocked_peers, find_unreachable
-from cluster.telemetry.run_story.model import ALONE, EntryId, Obstacle
+from cluster.telemetry.run_story.model import ALONE, ActionKind, EffectKind, EntryId, Obstacle
 from cluster.telemetry.view import ClusterView, Rumour
 
 Blockage = Callable[[Sequence[Obstacle]], bool]  # whether these obstacles together prevent something
 
 _SHARE_MIN = 0.3  # of a silence, that its cause must cover; the same as for `why`
-# The timeouts of users' systems are unknown, and probes report late. An obstacle counts for this long after its end.
-_AFTERMATH_US: Micros = 3 * SECOND
+# An obstacle counts for this long after its end. Requests that it has held up can still time out, a node that returns
+# can cause an election, and the timeouts of users' systems are unknown.
+AFTERMATH_US: Micros = 3 * SECOND
+_FAILOVER_KINDS = frozenset({EffectKind.ELECTED, EffectKind.QUORUM_LOST, EffectKind.LEADER_CUT_OFF})
+_NEXT_REQUEST_US: Micros = 200 * MS  # an outage starts only with the first request after the failure
 # Milder faults are within the noise of a healthy machine, and explain no timeout.
 _DELAY_MIN_US: Micros = 30 * MS
 _LOSS_MIN = 0.1
@@ -152,11 +155,51 @@ def explain_leader_loss(view: ClusterView, leader: NodeId, at_us: Micros, rivals
     return _find_only_cause(view, possible + _list_clock_steps(view, {leader, *rivals}, at_us, silence_us))
 
 
-def explain_outage(view: ClusterView, leader: NodeId, at_us: Micros) -> EntryId:
-    """Return why no request to a user's system succeeds. `leader` is "" if the system has reported none."""
-    if leader:
-        return view.story.election_cause or explain_leader_loss(view, leader, at_us)
-    return _find_blocker(view.story.active_obstacles, partial(prevents_commits, view))
+def explain_outage(view: ClusterView, began_us: Micros, ended_us: Micros) -> EntryId:
+    """Return why no request succeeded in a period.
+
+    An election or a lost quorum in that period has its cause already. Otherwise, the outage goes to the only fault in
+    place, as on the Faults screen, or to the one among several that stands out.
+    """
+    story = view.story
+    failovers = [
+        (effect.at_us, entry.id)
+        for entry in story.entries
+        if entry.kind not in (ActionKind.NONE, ActionKind.START)
+        for effect in entry.effects
+        if effect.kind in _FAILOVER_KINDS and began_us - _NEXT_REQUEST_US <= effect.at_us <= ended_us
+    ]
+    if failovers:
+        _, cause = min(failovers)
+        return next((each.cause for each in story.obstacles if each.repair == cause), cause)
+    obstacles = _list_obstacles_around(view, began_us, ended_us)
+    leader = view.leader_terms[-1].node if view.leader_terms else ""
+    is_blocked = partial(lacks_quorum, view, leader) if leader else partial(prevents_commits, view)
+    return _find_blocker(obstacles, is_blocked) or _choose_obstacle(view, obstacles, began_us)
+
+
+def explain_slowness(view: ClusterView, began_us: Micros, ended_us: Micros) -> EntryId:
+    return _choose_obstacle(view, _list_obstacles_around(view, began_us, ended_us), began_us)
+
+
+def _list_obstacles_around(view: ClusterView, began_us: Micros, ended_us: Micros) -> list[Obstacle]:
+    """Return the obstacles that were in place in a period, or else those that had just ended."""
+    schedules = {entry.id for entry in view.story.entries if entry.verb == "every"}
+    begun = [each for each in view.story.obstacles if each.began_us <= ended_us and each.cause not in schedules]
+    if present := [each for each in begun if each.outlasts(began_us)]:
+        return present
+    return [each for each in begun if lab_duration_us(view, each.ended_us or 0, began_us) < AFTERMATH_US]
+
+
+def _choose_obstacle(view: ClusterView, obstacles: Sequence[Obstacle], began_us: Micros) -> EntryId:
+    """Return the only cause among all obstacles, or among those that delay requests, or among the new ones."""
+    delaying = [each for each in obstacles if each.bad_links or each.bad_disks]
+    new = [each for each in obstacles if lab_duration_us(view, each.began_us, began_us) < AFTERMATH_US]
+    for candidates in (obstacles, delaying, new):
+        causes = {each.cause for each in candidates}
+        if len(causes) == 1:
+            return causes.pop()
+    return ALONE
 
 
 def explain_disk_stall(view: ClusterView, node: NodeId) -> EntryId:
@@ -181,7 +224,7 @@ def _list_obstacles_during(view: ClusterView, at_us: Micros, silence_us: Micros)
     for obstacle in view.story.obstacles:
         since_end_us = 0 if obstacle.ended_us is None else lab_duration_us(view, obstacle.ended_us, at_us)
         if view.has_user_nodes:
-            if obstacle.began_us <= at_us and since_end_us < _AFTERMATH_US:
+            if obstacle.began_us <= at_us and since_end_us < AFTERMATH_US:
                 ranked.append((since_end_us, obstacle))
         elif since_end_us < silence_us:
             covered_us = min(silence_us, lab_duration_us(view, obstacle.began_us, at_us)) - since_end_us

@@ -44,6 +44,8 @@ class EffectKind(StrEnum):
     WRITES_BACK = auto()
     REQUESTS_STALLED = auto()
     REQUESTS_BACK = auto()
+    CLIENTS_STOPPED = auto()  # in an outage
+    RESPONSES_SLOW = auto()
     SUSPECTED = auto()
     MARKED_FAILED = auto()
     CLEARED = auto()
@@ -59,6 +61,11 @@ _MERGED_KINDS = frozenset(
     {EffectKind.SUSPECTED, EffectKind.MARKED_FAILED, EffectKind.CLEARED, EffectKind.RUMOUR_ARRIVED, EffectKind.WARNED}
 )
 
+# An entry has one effect of each of these kinds too, which adds up their durations.
+_SUMMED_KINDS = frozenset(
+    {EffectKind.REQUESTS_STALLED, EffectKind.REQUESTS_BACK, EffectKind.CLIENTS_STOPPED, EffectKind.RESPONSES_SLOW}
+)
+
 
 class Effect(msgspec.Struct, frozen=True):
     """Something that `nodes` did or underwent. A merged effect has the time at which its last node joined.
@@ -66,6 +73,7 @@ class Effect(msgspec.Struct, frozen=True):
     Attributes:
         text: A rumour, a warning, or the description of a violation or an exit.
         pairs: When each observer made this decision about each peer. `list_effects` turns it into `subjects`.
+        duration_us: The lab time of `outage_count` outages, or of the slow periods.
     """
 
     kind: EffectKind
@@ -75,6 +83,8 @@ class Effect(msgspec.Struct, frozen=True):
     text: str = ""
     pairs: dict[NodeId, dict[NodeId, Micros]] = {}
     subjects: tuple[NodeId, ...] = ()
+    duration_us: Micros = 0
+    outage_count: int = 0
 
 
 class Entry(msgspec.Struct, frozen=True):
@@ -128,7 +138,9 @@ class Story(msgspec.Struct, frozen=True):
 
     Attributes:
         election_cause: The cause of the next election, or None while the newest leader is in office.
-        outage_cause: The entry under which the service will be reported as back, or None while it works.
+        commit_cause: The entry under which the next commit will be reported, or None while writes commit.
+        outage_cause: The cause of the outage that is under way, or None.
+        outage_count, outage_us: The outages that have been added to entries.
         suspicion_causes: The cause of each current suspicion, by observer and peer.
         stall_count: How often nodes detected a pause that no fault explains, most recently at `stalled_us`.
     """
@@ -138,7 +150,10 @@ class Story(msgspec.Struct, frozen=True):
     obstacles: tuple[Obstacle, ...] = ()
     has_quorum: bool = True
     election_cause: EntryId | None = None
+    commit_cause: EntryId | None = None
     outage_cause: EntryId | None = None
+    outage_count: int = 0
+    outage_us: Micros = 0
     suspicion_causes: dict[NodeId, dict[NodeId, EntryId]] = {}
     stall_count: int = 0
     stalled_us: Micros = 0
@@ -203,9 +218,21 @@ def _count_pairs(entry: Entry) -> int:
     return sum(len(peers) for effect in entry.effects for peers in effect.pairs.values())
 
 
+def _sum_effects(old: Effect, new: Effect) -> Effect:
+    return replace(
+        old,
+        at_us=old.at_us if old.kind is EffectKind.RESPONSES_SLOW else new.at_us,
+        duration_us=old.duration_us + new.duration_us,
+        outage_count=old.outage_count + new.outage_count,
+    )
+
+
 def _add_effect(entry: Entry, effect: Effect) -> Entry:
     effects = list(entry.effects)
     for index, old in enumerate(effects):
+        if old.kind is effect.kind and old.kind in _SUMMED_KINDS:
+            effects[index] = _sum_effects(old, effect)
+            return replace(entry, effects=tuple(effects))
         if old.kind is effect.kind and old.kind in _MERGED_KINDS and old.text == effect.text:
             pairs = dict(old.pairs)
             for observer, peers in effect.pairs.items():
@@ -217,5 +244,6 @@ def _add_effect(entry: Entry, effect: Effect) -> Entry:
             return replace(entry, effects=tuple(effects))
     if len(effects) < EFFECTS_MAX:
         return replace(entry, effects=(*effects, effect))
-    del effects[EFFECTS_MAX // 2]  # the first effects show how it began, and the last ones how it stands
+    # The first effects show how it began, and the last ones how it stands. A sum could not be restored.
+    del effects[next(index for index in range(EFFECTS_MAX // 2, EFFECTS_MAX) if not effects[index].duration_us)]
     return replace(entry, effects=(*effects, effect), omitted=entry.omitted + 1)

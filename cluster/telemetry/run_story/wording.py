@@ -12,7 +12,7 @@ from cluster.telemetry.rumours import quote_rumour
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
-from cluster.text.durations import format_duration
+from cluster.text.durations import format_duration, format_elapsed
 from cluster.text.event_phrases import format_election, format_predicate
 from cluster.text.phrases import format_count
 
@@ -28,7 +28,9 @@ _EFFECT_TEXTS = {
     EffectKind.MEMBERS_CHANGED: "committed: {text}",
     EffectKind.WRITES_BACK: "writes commit again",
     EffectKind.REQUESTS_STALLED: "no request succeeds",
-    EffectKind.REQUESTS_BACK: "requests work again",
+    EffectKind.REQUESTS_BACK: "requests work again after {outages}",
+    EffectKind.CLIENTS_STOPPED: "the clients stop after {outages}",
+    EffectKind.RESPONSES_SLOW: "responses are slow for {duration}",
     EffectKind.SUSPECTED: "{nodes} suspect{s} {subjects}",
     EffectKind.MARKED_FAILED: "{nodes} mark{s} {subjects} failed",
     EffectKind.CLEARED: "{nodes} trust{s} {subjects} again",
@@ -106,10 +108,26 @@ def describe_effect(view: ClusterView, effect: Effect, names_max: int = _NAMES_M
     if effect.kind is EffectKind.RUMOUR_ARRIVED and not effect.text:
         is_complete = len(effect.nodes) + 1 == len(view.nodes)
         template = f"reached all {len(view.nodes)} nodes" if is_complete else "reached {nodes}"
+    if effect.kind is EffectKind.REQUESTS_BACK and not effect.duration_us:  # in an old recording
+        template = "requests work again"
+    duration = format_elapsed(effect.duration_us)
+    outages = f"{effect.outage_count} outages, {duration} in all"
     return template.format(
+        duration=duration,
+        outages=outages if effect.outage_count > 1 else f"an outage of {duration}",
         nodes=list_nodes(view, effect.nodes, names_max),
         subjects=list_nodes(view, effect.subjects, max(2, names_max)),
         s="s" if len(effect.nodes) == 1 else "",
         election=format_election(effect.term),
         text=name_servers(view, effect.text),
     ).strip()
+
+
+def abbreviate_service(effect: Effect) -> str:
+    """Describe an effect that has a `duration_us` in few words."""
+    duration = format_elapsed(effect.duration_us)
+    if effect.kind is EffectKind.RESPONSES_SLOW:
+        return f"slow for {duration}"
+    if effect.outage_count > 1:
+        return f"{effect.outage_count} outages, {duration}"
+    return f"outage of {duration} ends"

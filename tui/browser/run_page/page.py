@@ -183,7 +183,7 @@ class Page:
         yield "<b class=fail>● failed</b> <b class=info>● outcome unknown</b></p>"
         yield draw_latencies(run.operations, self._label(sorted(periods[:_LANES_MAX])), run.end)
         yield _note_omitted(len(periods) - _LANES_MAX, "faults and leaders")
-        yield self._table([("", "outage", self._name(each.describe())) for each in run.result.outages])
+        yield self._table([("", "unserved", self._name(each.describe())) for each in run.result.outages])
 
     def _list_versions(self) -> list[Row]:
         rows: list[Row] = [("", "faultline", f"{__version__} on {describe_system()}")]

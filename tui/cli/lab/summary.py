@@ -18,10 +18,11 @@ from cluster.telemetry.events import UnexpectedExit
 from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.report import FaultRecord, LabReport, OperationCounts, Reporter
 from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.suspicions import describe_cause_counts
 from cluster.telemetry.tuning_report import PeriodEntry
 from cluster.telemetry.view import ClusterView
-from cluster.text.durations import format_minutes
+from cluster.text.durations import format_elapsed, format_minutes
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import VIOLATION
@@ -119,7 +120,7 @@ def _build_rows(report: LabReport) -> list[Row]:
         *other_command_rows(reporter),
         *_truncation_rows(reporter.other_commands, "commands from outside the script"),
         ("operations", format_operations(reporter.operations)),
-        ("outages", f"longest gap {_format_ms(reporter.longest_gap_ms)}, total {_format_ms(reporter.unavailable_ms)}"),
+        ("outages", describe_outages(reporter.service)),
         ("suspicions", describe_cause_counts(reporter.suspicions_by_cause) or "none"),
         *_tuning_rows(report),
         ("acked", _describe_acked_writes(reporter)),
@@ -150,6 +151,24 @@ def format_operations(ops: OperationCounts) -> str:
     in_flight = ops.invoked - ops.ok - ops.failed - ops.unknown
     completed = f"{ops.ok} ok, {ops.failed} failed, {ops.unknown} unknown"
     return f"{completed}, {in_flight} in flight ({ops.invoked} total)"
+
+
+def describe_outages(service: ServiceReport | None) -> str:
+    if service is None:
+        return "not measured"
+    text = "none"
+    if service.outage_count == 1:
+        text = format_elapsed(service.outage_us)
+    elif service.outage_count:
+        total = format_elapsed(service.outage_us)
+        text = (
+            f"{service.outage_count} outages, {total} in all, the longest {format_elapsed(service.longest_outage_us)}"
+        )
+    if service.is_down:
+        text += ", until the end of the run"
+    if service.slow_us:
+        text += f"; responses were slow for {format_elapsed(service.slow_us)}"
+    return text
 
 
 def _tuning_rows(report: LabReport) -> list[Row]:
@@ -183,7 +202,7 @@ def _describe_false_suspicions(period: PeriodEntry) -> str:
 
 def _describe_detections(period: PeriodEntry) -> str:
     if not period.detections:
-        return "no outage detected"
+        return "no failure detected"
     return (
         f"{describe_cause_counts(period.detections_by_cause)}: "
         f"mean detection time {_format_ms(period.detection_mean_ms)}, max {_format_ms(period.detection_max_ms)}"

@@ -72,7 +72,7 @@ def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: Run
     lines += [f"warning: {warning.text}" for warning in list_file_warnings(view)]
     if result is not None:
         lines += [name_servers(view, f"warning: {each.node or 'lab'}: {each.text}") for each in list_warnings(view)]
-        lines += [f"outage: {name_servers(view, each.describe())}" for each in result.outages]
+        lines += [f"unserved: {name_servers(view, each.describe())}" for each in result.outages]
         lines += [f"witness: {name_servers(view, line)}" for line in result.witness]
         lines += [f"note: {name_servers(view, note)}" for note in result.notes]
     lines.append(format_own_exit_summary(view))

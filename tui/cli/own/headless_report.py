@@ -32,7 +32,7 @@ from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.check_rows import advice_rows, name_rows, output_rows
-from tui.cli.lab.summary import fault_rows, format_operations, format_time, other_command_rows
+from tui.cli.lab.summary import describe_outages, fault_rows, format_operations, format_time, other_command_rows
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row, list_rows, script_rows, unchecked_rows
@@ -116,7 +116,8 @@ def _build_rows(report: UserNodeReport, story: FailureStory | None, *, has_workl
         ("started", started + (_TIME_ORIGIN_NOTE if report.script else "")),
         *(_leader_rows(reporter) if reporter.leaders else []),
         *fault_rows(reporter),
-        *[("outage", each.describe()) for each in result.outages],
+        *([("outages", describe_outages(reporter.service))] if has_workload else []),
+        *[("unserved", each.describe()) for each in result.outages],
         *(_suspicion_rows(reporter) if view.has_members_probe else []),
         *script_rows(report.script),
         *other_command_rows(reporter),

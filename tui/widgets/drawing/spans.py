@@ -11,12 +11,14 @@ from functools import lru_cache
 
 from rich.cells import cell_len
 
+from cluster.text.durations import format_elapsed
 from cluster.text.phrases import join_words, pluralize
 from cluster.text.wrapping import wrap as wrap_text
 from tui.state import Row, Span
 
 SECOND_US = 1_000_000
 ELLIPSIS = "…"
+duration = format_elapsed
 _CLAUSE_END = re.compile(r"[:,;] | \(")
 _SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # 4 000 on two lines would be read as 4
 # One ASCII character for each glyph that a pane may draw, so that widths are preserved.
@@ -149,19 +151,6 @@ def pack_into_lines(entries: Iterable[str], width: int, separator: str = "  ") -
         else:
             lines.append(entry)
     return lines
-
-
-def duration(span_us: int) -> str:
-    """Format a duration: `420 ms`, `3.2 s`, `1:45`, `2:03:10`."""
-    if span_us < SECOND_US:
-        return f"{max(0, span_us) // 1_000} ms"
-    if span_us < 100 * SECOND_US:
-        # Truncate: 99.96 s must not read 100.0 s beside a clock that shows 1:39.
-        tenths = span_us // 100_000
-        return f"{tenths // 10}.{tenths % 10} s"
-    minutes, seconds = divmod(span_us // SECOND_US, 60)
-    hours, minutes = divmod(minutes, 60)
-    return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
 
 
 def format_clock(at_us: int, start_us: int) -> str:

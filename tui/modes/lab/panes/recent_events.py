@@ -71,18 +71,18 @@ def _describe_gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm
 
 
 def _describe_gap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> str:
-    """Describe the whole outage that `new` ended, which can be much longer than the time without any leader."""
+    """Describe the whole failover that `new` ended, which can be much longer than the time without any leader."""
     # A leader that is cut off keeps its role for an election timeout.
     kind = "working leader" if old.stalled_us else "leader"
     timeout_us = 2 * view.lab.election_min_us if view.lab else 0
     for earlier in reversed(view.leader_terms[: view.leader_terms.index(old)]):
-        # A leader that worked for less than an election timeout did not end the outage before it.
+        # A leader that worked for less than an election timeout did not end the failover before it.
         if lab_duration_us(view, old.began_us, old.ended_us) - old.stalled_us >= timeout_us:
             break
         old = earlier
         kind = "stable leader"
-    outage_us = old.stalled_us + lab_duration_us(view, old.ended_us, new.began_us)
-    return f"no {kind} for {_format_lab_duration(view, outage_us)}"
+    failover_us = old.stalled_us + lab_duration_us(view, old.ended_us, new.began_us)
+    return f"no {kind} for {_format_lab_duration(view, failover_us)}"
 
 
 def _format_lab_duration(view: ClusterView, duration_us: Micros) -> str:

@@ -20,7 +20,13 @@ from cluster.telemetry.events import LabOpened
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.overload import RECENT_US
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
-from cluster.telemetry.run_story.wording import describe_action, describe_delay, describe_effect, list_nodes
+from cluster.telemetry.run_story.wording import (
+    abbreviate_service,
+    describe_action,
+    describe_delay,
+    describe_effect,
+    list_nodes,
+)
 from cluster.telemetry.view import ClusterView
 from cluster.text.event_phrases import shorten_elections
 from cluster.text.phrases import pluralize
@@ -51,8 +57,10 @@ _LOOKS = {
     EffectKind.MEMBERS_CHANGED: ("✓", "good", _MAJOR),
     EffectKind.CLEARED: ("φ", "good", _USEFUL),
     EffectKind.RUMOUR_ARRIVED: ("◉", "good", _MAJOR),
-    EffectKind.REQUESTS_STALLED: ("✗", "bad", _USEFUL),
-    EffectKind.REQUESTS_BACK: ("✓", "good", _MAJOR),  # outranks the stall, which alone would look current
+    EffectKind.REQUESTS_STALLED: ("✗", "bad", _MAJOR),
+    EffectKind.REQUESTS_BACK: ("✓", "good", _MAJOR),
+    EffectKind.CLIENTS_STOPPED: ("✗", "bad", _MAJOR),
+    EffectKind.RESPONSES_SLOW: ("!", "warn", _USEFUL),
     EffectKind.WARNED: ("!", "warn", _USEFUL),
     EffectKind.STEPPED_DOWN: ("▾", "", _USEFUL),
     EffectKind.WRITES_BACK: ("✓", "good", _USEFUL),
@@ -76,6 +84,7 @@ class _Line(NamedTuple):
     style: str
     rank: int = _ESSENTIAL
     keywords: str = ""  # for the filter, such as the names behind "7 nodes"
+    shared_wording: str = ""  # for a row that it shares with other lines, if the `wordings` are too long for that
 
     def choose_text(self, width: int) -> str:
         """Return the first wording that fits, or else the shortest."""
@@ -187,7 +196,7 @@ def _format_time(view: ClusterView, at_us: Micros) -> str:
 
 
 def _build_lines(view: ClusterView, entry: Entry) -> list[_Line]:
-    effects = list_effects(entry)
+    effects = _omit_implied(list_effects(entry))
     by_kind = {kind: [each for each in effects if each.kind is kind] for kind in EffectKind}
     counted = {
         kind: _select_counted(similar) if similar[0].subjects else () for kind, similar in by_kind.items() if similar
@@ -207,6 +216,15 @@ def _build_lines(view: ClusterView, entry: Entry) -> list[_Line]:
     return lines
 
 
+def _omit_implied(effects: list[Effect]) -> list[Effect]:
+    """Omit the start of an outage that has ended, which would look current, and the commit that ended it."""
+    ends_us = [each.at_us for each in effects if each.outage_count or each.kind is EffectKind.REQUESTS_BACK]
+    if not ends_us:
+        return effects
+    implied = (EffectKind.REQUESTS_STALLED, EffectKind.WRITES_BACK)
+    return [each for each in effects if each.kind not in implied or each.at_us > ends_us[-1]]
+
+
 def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequence[Effect]) -> _Line:
     glyph, style, rank = _LOOKS[effect.kind]
     is_suspicion = effect.subjects and effect.kind is not EffectKind.CLEARED
@@ -218,13 +236,15 @@ def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequen
     is_alone = entry.kind is ActionKind.NONE
     topic = "leader" if effect.kind is EffectKind.ELECTED else effect.kind
     wordings = [describe_effect(view, effect, limit) for limit in _NAME_LIMITS]
+    shared_wording = abbreviate_service(effect) if effect.duration_us else ""
     return _Line(
         time=_format_time(view, effect.at_us) if is_alone else describe_delay(view, entry, effect.at_us),
-        wordings=(*wordings, shorten_elections(wordings[-1])),
+        wordings=(*wordings, shared_wording or shorten_elections(wordings[-1])),
         glyph=f"{glyph} ",
         style=style,
         rank=rank,
         keywords=" ".join([topic, *map(view.name_of, effect.nodes + effect.subjects)]),
+        shared_wording=shared_wording,
     )
 
 
@@ -375,7 +395,7 @@ def _add_branches(items: Sequence[Sequence[Row]]) -> list[Row]:
 
 def _share_rows(lines: Sequence[_Line], width: int, row_count: int) -> list[Row]:
     """Put the most important lines that fit into `row_count` rows, in their order."""
-    short = {line: line._replace(wordings=tuple(map(shorten_elections, line.wordings))) for line in lines}
+    short = {line: _shorten(line) for line in lines}
     kept: list[_Line] = []
     for candidate in sorted(lines, key=lambda line: line.rank):
         extended = [line for line in lines if line in kept or line is candidate]
@@ -383,6 +403,12 @@ def _share_rows(lines: Sequence[_Line], width: int, row_count: int) -> list[Row]
             kept = extended
     packed = _pack(kept, width)
     return packed if len(packed) <= row_count else _pack([short[line] for line in kept], width)
+
+
+def _shorten(line: _Line) -> _Line:
+    if line.shared_wording:
+        return line._replace(wordings=(line.shared_wording,))
+    return line._replace(wordings=tuple(map(shorten_elections, line.wordings)))
 
 
 def _pack(lines: Sequence[_Line], width: int) -> list[Row]:

@@ -64,6 +64,8 @@ def _describe_worst(view: ClusterView) -> list[str]:
 
 
 def _describe_no_harm(impact: Impact) -> str:
+    if impact.is_undecided and impact.tallies:
+        return "The clients have had to wait. Measuring whether that is an outage, or only slow responses…"
     if not any(tally.healthy_us for tally in impact.tallies.values()):
         return "No requests have been measured during a fault, so the faults are not ranked."
     if impact.meter.reading.source is Source.WORKLOAD:

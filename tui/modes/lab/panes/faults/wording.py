@@ -8,6 +8,7 @@ from cluster.core.types import MS
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.impact.builder import PARTNERS_MAX, is_schedule
 from cluster.telemetry.impact.model import SLOWNESS_DISCOUNT, Harm, Source, Tally
+from cluster.telemetry.run_story.causes import AFTERMATH_US
 from cluster.telemetry.run_story.model import ActionKind, EffectKind, Entry, has_effect
 from cluster.telemetry.run_story.wording import omit_duration, shorten_fault
 from cluster.telemetry.server_names import name_servers
@@ -57,17 +58,28 @@ def list_entries(view: ClusterView, fault: Fault) -> list[Entry]:
 
 def is_too_new(view: ClusterView, fault: Fault) -> bool:
     """Return whether it is too early to call a fault harmless."""
-    return lab_age_us(view, fault.start.at_us) < _REPORT_DELAY_US and not view.closed
+    if view.closed:
+        return False
+    is_recent = fault.end is None or lab_age_us(view, fault.end.ended_us) < AFTERMATH_US
+    if is_recent and view.impact.is_undecided:
+        return True
+    return lab_age_us(view, fault.start.at_us) < _REPORT_DELAY_US
 
 
 def summarize_harm(harm: Harm) -> Label:
     """Name the largest part of the harm."""
-    slow_cost_us = harm.slow_us // SLOWNESS_DISCOUNT
-    if harm.outage_us >= max(harm.failing_us, slow_cost_us):
+    if harm.outage_us >= max(harm.failing_us, harm.delay_cost_us):
         return Label((f"{duration(harm.outage_us)} outage",), "bad")
-    if harm.failing_us >= slow_cost_us:
+    if harm.failing_us >= harm.delay_cost_us:
         return Label((f"{count(harm.failed, 'request')} failed", f"{harm.failed} failed"), "warn")
+    if _is_mostly_mild(harm):
+        return Label((f"slower for {duration(harm.slower_us)}", f"{duration(harm.slower_us)} slower"), "warn")
     return Label((f"slow for {duration(harm.slow_us)}", f"{duration(harm.slow_us)} slow"), "warn")
+
+
+def _is_mostly_mild(harm: Harm) -> bool:
+    """Return whether the slow periods miss most of the delay. They never match it, as it counts whole intervals."""
+    return 2 * harm.slow_us < harm.slower_us
 
 
 def describe_harm(view: ClusterView, harm: Harm) -> str:
@@ -79,9 +91,13 @@ def describe_harm(view: ClusterView, harm: Harm) -> str:
         parts.append((harm.outage_us, f"{what} for a total of {duration(harm.outage_us)}"))
     if harm.failed:
         parts.append((harm.failing_us, f"{count(harm.failed, 'request')} failed"))
-    if harm.slow_us:
-        text = f"responses were slow for {duration(harm.slow_us)} (median up to {duration(harm.latency_us)})"
-        parts.append((harm.slow_us // SLOWNESS_DISCOUNT, text))
+    median = f" (median up to {duration(harm.latency_us)})" if harm.latency_us else ""
+    if _is_mostly_mild(harm):
+        parts.append((harm.delay_cost_us, f"responses were slower than usual for {duration(harm.slower_us)}{median}"))
+        if harm.slow_us:
+            parts.append((harm.slow_us // SLOWNESS_DISCOUNT, f"they were slow for {duration(harm.slow_us)} of it"))
+    elif harm.slow_us:
+        parts.append((harm.delay_cost_us, f"responses were slow for {duration(harm.slow_us)}{median}"))
     return "; ".join(text for _, text in sorted(parts, reverse=True))
 
 
