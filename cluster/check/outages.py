@@ -19,7 +19,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.check.availability import IDLE_US, OUTAGE_MIN_US, GapMeter, Outage
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
 
 # Clients commonly give up after a second, so a longer gap is an outage, however slow the other writes are.
@@ -27,6 +27,9 @@ _SLOW_GAP_MAX_US: Final[Micros] = SECOND
 # A client that is rejected once, and then rests until its next request, leaves a gap in a healthy cluster. A gap
 # counts only if the clients went unserved for this long.
 _DEMAND_MIN_US: Final[Micros] = OUTAGE_MIN_US // 2
+# A slow disk completes its writes in batches, and a write that just catches a batch is fast. The writes that finish
+# this close together therefore count as one, with the highest latency.
+_BATCH_US: Final[Micros] = 20 * MS
 PERIODS_MAX: Final = 1_000
 
 
@@ -65,8 +68,8 @@ class OutageMeter:
         self._last_us: Micros = 0
         self._failed_us: Micros = -1  # the latest failure
         self._latency_us: Micros = 0  # of the request that has just succeeded
-        self._write_latency_us: Micros = 0  # of the latest successful write
-        self._written_us: Micros = 0  # when it succeeded
+        self._write_latency_us: Micros = 0  # the highest in the latest batch of successful writes
+        self._batch_us: Micros = 0  # when that write succeeded
         self._has_writes = False
         self._undecided: list[Period] = []
         self._outages = deque[Period](maxlen=PERIODS_MAX)
@@ -99,9 +102,10 @@ class OutageMeter:
         self._gaps.feed(line)
         if self._latency_us >= OUTAGE_MIN_US:
             self._add_late(self._join_previous_write(request))
-        if is_write:
+        has_caught_batch = line.at_us - self._batch_us < _BATCH_US and self._latency_us < self._write_latency_us
+        if is_write and not has_caught_batch:
             self._write_latency_us = self._latency_us
-            self._written_us = line.at_us
+            self._batch_us = line.at_us
 
     def measure(self, now_us: Micros = 0, *, is_final: bool = False) -> Service:
         """Return the service up to `now_us`, or up to the last record if that is later.
@@ -178,11 +182,14 @@ class OutageMeter:
     def _decide_gaps_before(self, invoked_us: Micros) -> None:
         """Judge the undecided gaps by the write that has just succeeded."""
         while self._undecided and self._undecided[0].end_us <= invoked_us:
-            gap = self._undecided.pop(0)
+            gap = self._undecided[0]
             if _is_late(self._latency_us, gap):
                 self._add_late(gap)
+            elif self._last_us - gap.end_us < _BATCH_US:
+                return
             else:
                 self._add_outage(gap)
+            del self._undecided[0]
 
     def _expire_undecided(self, now_us: Micros) -> None:
         """Stop waiting for a write that the clients have not sent, for example because they were stopped."""
@@ -214,9 +221,9 @@ class OutageMeter:
 
     def _join_previous_write(self, request: Period) -> Period:
         """Extend a late request back to the previous write if that was late too, because the clients only rested."""
-        rest_us = request.begin_us - self._written_us
+        rest_us = request.begin_us - self._batch_us
         if self._write_latency_us >= OUTAGE_MIN_US and 0 < rest_us < _SLOW_GAP_MAX_US:
-            return Period(self._written_us, request.end_us)
+            return Period(self._batch_us, request.end_us)
         return request
 
     def _add_late(self, period: Period) -> None:

@@ -55,6 +55,12 @@ def test_impatient_client_does_not_turn_slow_writes_into_an_outage():
     assert measure(*patient, *impatient, (700, 701, "ok", "read")) == ([], [(0, 1_200)])
 
 
+def test_write_that_catches_a_batch_does_not_turn_a_slow_disk_into_an_outage():
+    first = [(10, 210, "ok"), (211, 214, "ok"), (215, 415, "ok")]
+    assert measure((0, 2, "ok"), *first)[0] == []
+    assert measure(*first, (416, 419, "ok"), (420, 620, "ok"), (700, 702, "ok"))[0] == []
+
+
 def test_failover_on_slow_disks_is_an_outage():
     rejected = [(start, start + 1, "fail") for start in (400, 500, 600, 700)]
     slow = [(start, start + 190, "ok") for start in (0, 200, 810, 1_010)]
