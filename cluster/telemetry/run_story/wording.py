@@ -123,11 +123,15 @@ def describe_effect(view: ClusterView, effect: Effect, names_max: int = _NAMES_M
     ).strip()
 
 
-def abbreviate_service(effect: Effect) -> str:
-    """Describe an effect that has a `duration_us` in few words."""
+def abbreviate_effect(effect: Effect) -> str:
+    """Describe an effect on the clients in few words. Return "" for any other effect."""
+    if effect.kind is EffectKind.QUORUM_LOST:
+        return "no quorum"
+    if not effect.duration_us:
+        return ""
     duration = format_elapsed(effect.duration_us)
     if effect.kind is EffectKind.RESPONSES_SLOW:
         return f"slow for {duration}"
     if effect.outage_count > 1:
-        return f"{effect.outage_count} outages, {duration}"
-    return f"outage of {duration} ends"
+        return f"{effect.outage_count} outages: {duration}"
+    return f"outage: {duration}"

@@ -14,7 +14,7 @@ from tests.cluster.telemetry.run_story.test_builder import fault, lab, suspect
 
 
 class Run:
-    """Builds a lab's events, half a second at a time."""
+    """Builds a lab's events, half a second at a time. As in an old recording, they have no `ServiceReport`."""
 
     def __init__(self, **usual):
         self.events = []
@@ -68,7 +68,7 @@ def test_waiting_clients_count_at_once_and_only_once():
 
 def test_gaps_between_slow_responses_are_not_an_outage():
     run = Run().begin(1).serve(4, ok=4, gap_ms=400, latency_ms=400, pending=4).serve(1, gap_ms=400)
-    assert run.tally(1).alone == Harm(slow_us=2 * SECOND, latency_us=400 * MS)
+    assert run.tally(1).alone == Harm(slower_us=2 * SECOND, latency_us=400 * MS)
 
 
 def test_usual_failures_and_idle_clients_are_not_harm():

@@ -10,6 +10,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.verdict import RunVerdict, Verdict
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops, ready, role, state, up
@@ -59,7 +60,7 @@ def test_report_of_a_passing_run() -> None:
         fault(1, "pause n2", 1_000_000),
         fault(2, "crash n3", 2_000_000),
         e.FaultEnded(3_000_000, 1, "expired", ""),
-        ops(4_000_000, ok=7, invoked=9, unavailable_us=320_000, longest_gap_us=120_000),
+        replace(ops(4_000_000, ok=7, invoked=9), service=ServiceReport(0, 0, 3, 320_000, 120_000, 2_990_000)),
         light("linearizable", "ok", 5_000_000),
         light("vote once", "ok", 5_000_000, checked=12),
         e.AckedWritesVerified(5_000_000, 4, 0, ()),
@@ -71,7 +72,7 @@ def test_report_of_a_passing_run() -> None:
         "fault #1   pause n2, from 1.0 s to 3.0 s",
         "fault #2   crash n3, from 2.0 s to the end",
         "operations 7 ok, 0 failed, 0 unknown, 2 in flight (9 total)",
-        "outages    longest gap 120 ms, total 320 ms",
+        "outages    3 outages, 320 ms in all, the longest 120 ms; responses were slow for 2.9 s",
         "suspicions none",
         "acked      4 acknowledged writes, none lost",
         "history    linearizable",

@@ -21,7 +21,7 @@ from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.overload import RECENT_US
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
 from cluster.telemetry.run_story.wording import (
-    abbreviate_service,
+    abbreviate_effect,
     describe_action,
     describe_delay,
     describe_effect,
@@ -217,7 +217,9 @@ def _build_lines(view: ClusterView, entry: Entry) -> list[_Line]:
 
 
 def _omit_implied(effects: list[Effect]) -> list[Effect]:
-    """Omit the start of an outage that has ended, which would look current, and the commit that ended it."""
+    """Omit what other lines imply. The start of an outage that has ended would also look current."""
+    if any(each.kind is EffectKind.QUORUM_LOST for each in effects):
+        effects = [each for each in effects if each.kind is not EffectKind.REQUESTS_STALLED]
     ends_us = [each.at_us for each in effects if each.outage_count or each.kind is EffectKind.REQUESTS_BACK]
     if not ends_us:
         return effects
@@ -236,7 +238,7 @@ def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequen
     is_alone = entry.kind is ActionKind.NONE
     topic = "leader" if effect.kind is EffectKind.ELECTED else effect.kind
     wordings = [describe_effect(view, effect, limit) for limit in _NAME_LIMITS]
-    shared_wording = abbreviate_service(effect) if effect.duration_us else ""
+    shared_wording = abbreviate_effect(effect)
     return _Line(
         time=_format_time(view, effect.at_us) if is_alone else describe_delay(view, entry, effect.at_us),
         wordings=(*wordings, shared_wording or shorten_elections(wordings[-1])),
@@ -397,7 +399,8 @@ def _share_rows(lines: Sequence[_Line], width: int, row_count: int) -> list[Row]
     """Put the most important lines that fit into `row_count` rows, in their order."""
     short = {line: _shorten(line) for line in lines}
     kept: list[_Line] = []
-    for candidate in sorted(lines, key=lambda line: line.rank):
+    # Within a rank, the clients' figure comes first, because the nodes' cards show the suspicions too.
+    for candidate in sorted(lines, key=lambda line: (line.rank, not line.shared_wording)):
         extended = [line for line in lines if line in kept or line is candidate]
         if len(_pack([short[line] for line in extended], width)) <= row_count:
             kept = extended

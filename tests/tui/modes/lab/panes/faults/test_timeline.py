@@ -45,7 +45,7 @@ def test_worst_fault_is_marked_and_named():
     rows = draw(view)
     assert line_with(rows, "#1 ‖").endswith("no outage")
     assert "3.0 s outage  WORST" in line_with(rows, "#2 ✖")
-    assert line_with(rows, "▸#3").endswith("slow for 4.0 s")
+    assert line_with(rows, "▸#3").endswith("slower for 4.0 s")
     assert narrate(view) == "#2 crash n1 hurt most: no request succeeded for a total of 3.0 s; 120 requests failed."
 
 
