@@ -76,13 +76,13 @@ def measure(meter: Meter, reading: Reading, length_us: Micros, *, has_faults: bo
     if baseline.is_fast:
         harm = replace(harm, slow_us=reading.slow_us - meter.reading.slow_us)
 
-    serving_us = max(0, length_us - outage_us)
     expected = baseline.failed_share * (ok + failed)
     if failed > expected + _NOISE_DEVIATIONS * sqrt(expected * (1 - baseline.failed_share)):
         failing_us = length_us * failed // (ok + failed)
         harm = replace(harm, failed=failed, failing_us=max(0, failing_us - outage_us))
-    if serving_us and (ok or reading.pending) and reading.latency_us > baseline.slower_from_us:
-        harm = replace(harm, slower_us=serving_us, latency_us=reading.latency_us)
+    # The requests that waited through an outage raise the median, but that harm has been counted.
+    if not outage_us and (ok or reading.pending) and reading.latency_us > baseline.slower_from_us:
+        harm = replace(harm, slower_us=length_us, latency_us=reading.latency_us)
     return Meter(reading, baseline, advance_us, was_serving=ok > 0), harm
 
 
