@@ -14,9 +14,10 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros, sorted_by_number
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.faults import format_duration, format_measured
+from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.observation import Observation, Period
 from cluster.sim.questions.table import Row, draw_table
+from cluster.text.durations import format_elapsed
 from cluster.text.phrases import format_count
 
 _TEXT_WIDTH = 78
@@ -124,7 +125,7 @@ def _list_lanes(seen: Observation, answer: Answer) -> dict[str, _Lane]:
 
     def total(name: str, periods: list[Period]) -> str:
         """Return the figure that the sentence and the table have for this lane."""
-        figure = format_measured(m.measure(seen, answer.end_us).get(name, 0))
+        figure = format_elapsed(m.measure(seen, answer.end_us).get(name, 0))
         if m.is_unfinished(seen, name, answer.end_us):
             figure = f"at least {figure}"
         return f"{figure} in all" if len(clip(periods)) > 1 else figure

@@ -125,10 +125,3 @@ def format_duration(duration_us: Micros) -> str:
     if duration_us < SECOND:
         return f"{round(duration_us / MS)} ms"
     return f"{round(duration_us / SECOND, 2):g} s"
-
-
-def format_measured(duration_us: Micros) -> str:
-    """Format a measured time as the faults screen does, which cuts off further digits: `180 ms`, `2.3 s`."""
-    if duration_us < SECOND:
-        return f"{duration_us // MS} ms"
-    return f"{duration_us // (100 * MS) / 10:.1f} s"

@@ -9,11 +9,12 @@ from typing import Final
 from cluster.core.types import MS, Micros
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Note
-from cluster.sim.questions.faults import format_duration, format_measured
+from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.pair import Pair, has_unequal_faults, list_chance_differences, list_missing_effects
 from cluster.sim.questions.question import Question
 from cluster.sim.questions.real_run import RealRun
+from cluster.text.durations import format_elapsed
 from cluster.text.phrases import join_words
 
 # A live client sends every 100 ms, so an outage can look that much longer or shorter. The share allows for the few
@@ -88,7 +89,7 @@ def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> 
         lengths_us = [rerun[m.OUTAGE] for rerun in reruns]
         tolerance_us = _OUTAGE_TOLERANCE_US + _OUTAGE_TOLERANCE_SHARE * real_us
         if not min(lengths_us) - tolerance_us <= real_us <= max(lengths_us) + tolerance_us:
-            event = f"an outage of {format_measured(real_us)}" if real_us else "no outage"
+            event = f"an outage of {format_elapsed(real_us)}" if real_us else "no outage"
             text = f"{subject} had {event}, unlike every rerun of it."
             yield Note("real_run_outside", text, m.OUTAGE, is_warning=True)
 
@@ -110,7 +111,7 @@ def _explain_late_recovery(pair: Pair) -> Iterator[Note]:
 def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Iterator[Note]:
     if real.end_us < min(seen.end_us for seen in pair):
         subject = "The live run is known" if real.is_live else "This run lasts"
-        yield Note("real_run_is_shorter", f"{subject} only up to +{format_measured(real.end_us - question.start_us)}.")
+        yield Note("real_run_is_shorter", f"{subject} only up to +{format_elapsed(real.end_us - question.start_us)}.")
     if question.startup_us:
         text = (
             f"Each crash lasts {format_duration(question.startup_us)} longer, because the live restart took that long."

@@ -10,11 +10,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.sim.questions import measures as m
-from cluster.sim.questions.faults import format_duration, format_measured
+from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.measures import Measure, count_runs, median
 from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import shows_effect
 from cluster.telemetry.check_names import display_check
+from cluster.text.durations import format_elapsed
 
 _CLAUSES_MAX = 3  # fits three lines of 80 columns; the table below the sentence has every effect
 # For each time: the words before it, the words if it occurs in some reruns, and the clause if it occurs in none.
@@ -104,7 +105,7 @@ def _format_means(measure: Measure) -> str:
 
 
 def _format_time(duration_us: int, *, is_unfinished: bool) -> str:
-    return f"at least {format_measured(duration_us)}" if is_unfinished else format_measured(duration_us)
+    return f"at least {format_elapsed(duration_us)}" if is_unfinished else format_elapsed(duration_us)
 
 
 def _describe_elections(elections: Measure, changed: Sequence[Observation], *, has_real_election: bool) -> str:
@@ -183,8 +184,8 @@ def _describe_time(name: str, measure: Measure, shown: int) -> str:
     if happens and differs_in_runs and not (is_shown and after_us):
         return f"{happens} {_format_runs(measure)}"
     if not is_shown:
-        after = format_measured(median(measure.changed))
-        return f"{lasts} {after} instead of {format_measured(median(measure.original))} (medians of the reruns)"
+        after = format_elapsed(median(measure.changed))
+        return f"{lasts} {after} instead of {format_elapsed(median(measure.original))} (medians of the reruns)"
     after = _format_time(after_us, is_unfinished=shown in measure.changed_unfinished)
     if not before_us:
         return f"there is an outage of {after}" if name == m.OUTAGE else f"{lasts} {after}"

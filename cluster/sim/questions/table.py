@@ -9,8 +9,8 @@ from collections.abc import Sequence
 
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.faults import format_measured
 from cluster.sim.questions.measures import Measure
+from cluster.text.durations import format_elapsed
 
 Row = list[tuple[str, str]]  # each is a text and the name of its style
 
@@ -99,10 +99,10 @@ def _format_times(values: Sequence[int], *, is_unfinished: bool) -> str:
         return _UNKNOWN
     if not any(values):
         return "none"
-    low = format_measured(min(values))
-    high = format_measured(max(values))
-    number, unit = low.split()
-    if low != high and (high.split()[1] == unit or not min(values)):
+    low = format_elapsed(min(values))
+    high = format_elapsed(max(values))
+    number, _, unit = low.partition(" ")
+    if low != high and (high.endswith(f" {unit}") or not min(values)):
         low = number
     return _format_range(low, high) + ("+" if is_unfinished else "")
 
