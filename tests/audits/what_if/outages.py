@@ -1,0 +1,135 @@
+"""Finds the outages and the slow time in a whole history of client requests.
+
+A *gap* begins at an invocation, or at a success while other requests are pending. It ends at the next success of any
+request, or where the workload becomes idle. A long gap is an outage, unless the clients had stopped sending requests,
+or the cluster was only slow. A period is a pair of its start and its end.
+"""
+
+from dataclasses import dataclass
+from math import inf
+
+from cluster.core.types import MS, SECOND
+from cluster.telemetry.history_line import NOT_SWAPPED
+
+_NOTICEABLE_US = 100 * MS  # the shortest outage, slow request, and piece of slow time
+_WAIT_MIN_US = 50 * MS  # a redirect to the leader takes less
+_SLOWNESS_MAX_US = SECOND  # a longer gap is an outage, however slow the cluster is
+_IDLE_US = 2 * SECOND
+
+
+@dataclass
+class _Request:
+    start_us: int
+    is_write: bool
+    end_us: float = inf
+    has_succeeded: bool = False
+
+    @property
+    def duration_us(self):
+        return self.end_us - self.start_us
+
+
+@dataclass
+class _Gap:
+    start_us: int
+    end_us: int
+    ended_by: _Request | None = None
+
+
+def find_outages_and_slow_time(history, end_us):
+    """Return the outages and the periods of slow time in a history that was recorded until `end_us`."""
+    requests, gaps = _read_history(history, end_us)
+    outages = []
+    slow = []
+    for gap in gaps:
+        if gap.end_us - gap.start_us < _NOTICEABLE_US or _have_clients_stopped(gap, requests):
+            continue
+        periods = slow if _is_slowness(gap, requests) else outages
+        periods.append((gap.start_us, gap.end_us))
+    late = [request for request in requests if request.has_succeeded and request.duration_us >= _NOTICEABLE_US]
+    slow += [(request.start_us, request.end_us) for request in late]
+    pieces = _subtract(_merge(slow), outages)
+    return outages, [(start_us, until_us) for start_us, until_us in pieces if until_us - start_us >= _NOTICEABLE_US]
+
+
+def _read_history(history, end_us):
+    requests = []
+    gaps = []
+    pending = {}
+    gap_start_us = None
+    previous_us = 0
+    for line in history:
+        if line.kind == "invoke":
+            if gap_start_us is not None and not pending and line.at_us - previous_us >= _IDLE_US:
+                gaps.append(_Gap(gap_start_us, previous_us))
+                gap_start_us = None
+            if gap_start_us is None:
+                gap_start_us = line.at_us
+            pending[line.process] = _Request(line.at_us, is_write=line.f != "read")
+            requests.append(pending[line.process])
+        else:
+            request = pending.pop(line.process)
+            request.end_us = line.at_us
+            request.has_succeeded = line.kind == "ok" or line.error == NOT_SWAPPED
+            if request.has_succeeded:
+                gaps.append(_Gap(gap_start_us, line.at_us, request))
+                gap_start_us = line.at_us if pending else None
+        previous_us = line.at_us
+    if gap_start_us is not None:
+        is_idle = not pending and end_us - previous_us >= _IDLE_US
+        gaps.append(_Gap(gap_start_us, previous_us if is_idle else end_us))
+    return requests, gaps
+
+
+def _has_failure(requests, start_us, end_us):
+    return any(not request.has_succeeded and start_us < request.end_us <= end_us for request in requests)
+
+
+def _have_clients_stopped(gap, requests):
+    if _has_failure(requests, gap.start_us + _WAIT_MIN_US, gap.end_us):
+        return False
+    pending = [request for request in requests if request.start_us <= gap.end_us <= request.end_us]
+    return all(gap.end_us - request.start_us < _WAIT_MIN_US for request in pending)
+
+
+def _is_slowness(gap, requests):
+    length_us = gap.end_us - gap.start_us
+    if length_us >= _SLOWNESS_MAX_US:
+        return False
+    was_awaited = gap.ended_by is not None and 2 * gap.ended_by.duration_us >= length_us
+    if _has_failure(requests, gap.start_us, gap.end_us) and not was_awaited:
+        return False
+    writes = sorted((request for request in requests if request.is_write), key=lambda request: request.end_us)
+    before = [write for write in writes if write.end_us <= gap.start_us]
+    after = [write for write in writes if write.start_us >= gap.end_us]
+    return any(write.has_succeeded and 2 * write.duration_us >= length_us for write in before[-1:] + after[:1])
+
+
+def _merge(periods):
+    """Return the union of periods, in time order."""
+    merged = []
+    for start_us, end_us in sorted(periods):
+        if merged and start_us <= merged[-1][1]:
+            merged[-1] = (merged[-1][0], max(merged[-1][1], end_us))
+        else:
+            merged.append((start_us, end_us))
+    return merged
+
+
+def _subtract(periods, holes):
+    for start_us, end_us in periods:
+        rest_us = start_us
+        for hole_start_us, hole_end_us in clip(holes, start_us, end_us):
+            yield rest_us, hole_start_us
+            rest_us = hole_end_us
+        yield rest_us, end_us
+
+
+def clip(periods, start_us, end_us):
+    """Return the parts of periods that lie between two times."""
+    parts = [(max(first_us, start_us), min(last_us, end_us)) for first_us, last_us in periods]
+    return [(first_us, last_us) for first_us, last_us in parts if first_us < last_us]
+
+
+def total_us(periods, start_us, end_us):
+    return sum(last_us - first_us for first_us, last_us in clip(periods, start_us, end_us))
