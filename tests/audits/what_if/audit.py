@@ -6,17 +6,13 @@ To read the misses of seeds 100 to 199, run `python -m tests.audits.what_if.audi
 import sys
 from collections import Counter
 from dataclasses import dataclass, field
-from math import inf
 from statistics import mean
-from types import SimpleNamespace
-
-from msgspec.structs import asdict
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS
 from tests.audits.what_if.cases import LOOKAHEAD_US, Case, list_fault_lines, sample_case
 from tests.audits.what_if.direct_runs import DirectRuns, format_values
-from tests.audits.what_if.lanes import TOLERANCES, agrees, find_false_figures, list_different_bars, read_figures
+from tests.audits.what_if.lanes import agrees, find_false_figures, list_different_bars, read_figures
 from tests.audits.what_if.raw_run import ELECTIONS, MEASURES, OUTAGE, SLOW, SUSPICIONS, TERM
 from tests.audits.what_if.sentences import find_false_clauses
 
@@ -63,37 +59,11 @@ class Judgement:
         return "\n  ".join([heading, *list_fault_lines(case.setup), self.sentence or "(refused)", *errors])
 
 
-def adapt_old_answer(answer):
-    """Give an answer that draws the debugged run the fields of one that draws an unchanged rerun.
-
-    Return it with its tolerances. Its outage is a gap in the leader's progress. A client sees that up to one timeout
-    and one pause of the steady writer longer. It has no slow time.
-    """
-    upper, lower = (
-        SimpleNamespace(**asdict(lane), client_outages=lane.outages, slow=[])
-        for lane in (answer.original, answer.changed)
-    )
-    real_end_us = min(answer.end_us, upper.end_us)
-    real = read_figures(upper, answer.start_us, real_end_us)
-    codes = ("real_run_outside", "lanes_differ_by_chance") if "unchanged rerun" in answer.sentence else ()
-    fields = asdict(answer) | {
-        "unchanged": upper,
-        "unchanged_overrides": (),
-        "changed": lower,
-        "measures": answer.measures | {OUTAGE: answer.measures["without_writes_us"]},
-        "real": {name: real[name] for name in _LANE_MEASURES},
-        "real_end_us": real_end_us,
-        "notes": [SimpleNamespace(code=code, measure=ELECTIONS) for code in codes],
-    }
-    return SimpleNamespace(**fields), TOLERANCES | {OUTAGE: 200 * MS, SLOW: inf}
-
-
 class Judge:
     """Judges answers to the question of one case. They must cover the same period, because they share direct runs."""
 
-    def __init__(self, case, answer, tolerances=TOLERANCES):
+    def __init__(self, case, answer):
         self._case = case
-        self._tolerances = tolerances
         self._period_us = (answer.start_us, answer.end_us)
         self._direct = DirectRuns(case, answer.start_us - case.fault_start_us, answer.end_us - case.fault_start_us)
 
@@ -102,6 +72,7 @@ class Judge:
         upper = read_figures(answer.unchanged, *self._period_us)
         lower = read_figures(answer.changed, *self._period_us)
         judgement = Judgement(case, answer.sentence)
+        judgement.add(ANSWERED, [])
         if case.changes_nothing:
             judgement.add(NO_CHANGE, self._find_differences(answer))
         elif case.setting.startswith("tune"):
@@ -134,7 +105,7 @@ class Judge:
     def _find_false_lanes(self, answer):
         for title, lane, raw, _ in self._list_lanes(answer):
             end_us = min(answer.end_us, raw.end_us)
-            for error in find_false_figures(lane, raw, answer.start_us, end_us, self._tolerances):
+            for error in find_false_figures(lane, raw, answer.start_us, end_us):
                 yield f"{title} lane: {error}"
 
     def _find_figures_outside_table(self, answer):
@@ -142,8 +113,8 @@ class Judge:
             figures = read_figures(lane, *self._period_us)
             figures[TERM] = raw.measure(*self._period_us)[TERM]  # it need not have a bar
             for name in _LANE_MEASURES:
-                values = getattr(answer.measures[name], side) if name in answer.measures else (0,)
-                if not any(agrees(name, value, figures[name], self._tolerances) for value in values):
+                values = getattr(answer.measures[name], side)
+                if not any(agrees(name, value, figures[name]) for value in values):
                     yield f"{title} lane: {name} is {figures[name]}, but the table has {format_values(name, values)}"
 
     def _measure_real_run(self, answer):
@@ -157,13 +128,13 @@ class Judge:
         known_us = min(answer.end_us, case.real.end_us)
         if not known_us - _STATE_INTERVAL_US <= min(answer.end_us, answer.real_end_us) <= known_us:
             yield f"the real run is known until {known_us}, and not {answer.real_end_us}"
-        # A re-enactment is not given the live clients' history.
-        required = (ELECTIONS, TERM, SUSPICIONS) if case.is_reenacted else _LANE_MEASURES
+        # A re-enactment does not keep the live run's terms.
+        required = (ELECTIONS, SUSPICIONS, OUTAGE, SLOW) if case.is_reenacted else _LANE_MEASURES
         for name in MEASURES:
             if name not in answer.real:
                 if name in required:
                     yield f"the real {name} is missing"
-            elif name not in real or not agrees(name, answer.real[name], real[name], self._tolerances):
+            elif name not in real or not agrees(name, answer.real[name], real[name]):
                 yield f"the real {name} is shown as {answer.real[name]}, but is {real.get(name)}"
 
     def _judge_effects(self, answer, judgement):
@@ -202,7 +173,9 @@ def _find_effects_on_raft(answer, upper, lower):
     for name in _RAFT_MEASURES:
         if _find_claimed_direction(answer, name):
             yield f"claims an effect on {name}"
-        if upper[name] != lower[name]:
+        # Suspicions steer gossip, whose messages shift the latencies of Raft's. That must not be visible.
+        visible = MS if name == OUTAGE else 1
+        if abs(upper[name] - lower[name]) >= visible:
             yield f"the lanes have {name} {upper[name]} and {lower[name]}"
 
 
@@ -229,7 +202,7 @@ def _find_false_or_missing_notes(answer, real):
         is_known = is_whole or real[name] > 0
         if is_known and not is_noted and all(bool(value) != bool(real[name]) for value in values):
             yield f"the real {name} is {real[name]}, the reruns have {format_values(name, values)}, and no note says so"
-        if is_noted and real[name] in values:
+        if is_noted and is_whole and real[name] in values:
             yield f"a note puts the real {name} of {real[name]} outside {format_values(name, values)}"
 
 
@@ -238,10 +211,7 @@ def judge_case(case):
         answer = case.ask()
     except UsageError as error:
         return Judgement(case, trials=[(ANSWERED, [str(error)])])
-    answer, tolerances = adapt_old_answer(answer)
-    judgement = Judge(case, answer, tolerances).judge(answer)
-    judgement.add(ANSWERED, [])
-    return judgement
+    return Judge(case, answer).judge(answer)
 
 
 def audit(seeds):

@@ -13,6 +13,7 @@ from cluster.sim.reenactment.live_run import USED_EVENTS
 from cluster.sim.reenactment.search import reenact
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import FaultBegan, NodeState
+from cluster.telemetry.history_line import HistoryLine
 from tests.audits.runs import generate_run
 from tests.audits.what_if.raw_run import RawRun
 
@@ -92,7 +93,7 @@ class Case:
             if isinstance(event, FaultBegan):
                 # A live lab records the roles that the operator typed. The simulator records only the nodes.
                 events.append(replace(event, requested_text=lines[event.id - 1].split(" ", 2)[2]))
-            elif type(event) in USED_EVENTS:
+            elif isinstance(event, (*USED_EVENTS, HistoryLine)):
                 events.append(event)
         newest = self.real.find(NodeState)[-1]  # it shows how long the run lasted
         return reenact([*events, newest], fault_id=self.fault)

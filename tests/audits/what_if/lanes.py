@@ -7,7 +7,7 @@ from tests.audits.what_if.raw_run import DETECTION, ELECTIONS, OUTAGE, SLOW, SUS
 # The product samples the roles every 5 ms, so a bar can begin or end that much too early.
 _SAMPLE_US = 5 * MS
 # How far a figure may be from the truth. Counts and outages must be exact.
-TOLERANCES = {
+_TOLERANCES = {
     SLOW: 20 * MS,  # a fifth of the shortest piece of slow time
     TWO_LEADERS: 4 * _SAMPLE_US,  # both ends of two periods
     DETECTION: MS,  # a re-enactment's clock separates simultaneous events by a microsecond each
@@ -15,8 +15,8 @@ TOLERANCES = {
 _BARS = ("fault", "leaders", "stale_leaders", "candidates", "pre_candidates", "client_outages", "slow", "suspicions")
 
 
-def agrees(name, shown, true, tolerances):
-    return abs(shown - true) <= tolerances.get(name, 0)
+def agrees(name, shown, true):
+    return abs(shown - true) <= _TOLERANCES.get(name, 0)
 
 
 def _list_pairs(periods):
@@ -55,12 +55,12 @@ def list_different_bars(upper, lower, start_us, end_us):
     return [name for name in _BARS if list_visible(getattr(upper, name)) != list_visible(getattr(lower, name))]
 
 
-def find_false_figures(lane, raw, start_us, end_us, tolerances):
+def find_false_figures(lane, raw, start_us, end_us):
     """Describe each way in which a lane differs from the raw run of its branch."""
     drawn = read_figures(lane, start_us, end_us)
     true = raw.measure(start_us, end_us)
     for name in (ELECTIONS, SUSPICIONS, OUTAGE, SLOW, TWO_LEADERS):
-        if not agrees(name, drawn[name], true[name], tolerances):
+        if not agrees(name, drawn[name], true[name]):
             yield f"{name} is drawn as {drawn[name]}, but is {true[name]}"
     suspicions = sorted(each for each in raw.list_suspicions() if start_us <= each[0] < end_us)
     if drawn[SUSPICIONS] == true[SUSPICIONS] and _list_new_suspicions(lane, start_us, end_us) != suspicions:

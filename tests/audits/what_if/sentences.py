@@ -19,23 +19,25 @@ from tests.audits.what_if.raw_run import (
 _SUBJECTS = {
     "first suspicion": DETECTION,
     r"\bterm\b": TERM,
-    "check fails": FAILED_CHECKS,
+    "check fails|failed checks": FAILED_CHECKS,
     "election": ELECTIONS,
     "suspect|suspicion": SUSPICIONS,
     "two nodes|two leaders": TWO_LEADERS,
     "slow": SLOW,
-    "writes|outage": OUTAGE,
+    "outage": OUTAGE,
 }
 # These words must be true of every changed rerun.
 _DENIALS = {
     "no election|no leader is elected": ELECTIONS,
-    "writes never stop|no outage": OUTAGE,
+    "no outage": OUTAGE,
+    "no response is slow": SLOW,
+    "no check fails": FAILED_CHECKS,
     "no node becomes suspected": SUSPICIONS,
     "never two leaders": TWO_LEADERS,
 }
 _FIGURE = re.compile(
-    r"(?P<instead>instead of (?:about |at least )?)?\b(?P<number>\d+(?:\.(?P<decimals>\d+))?)(?: (?P<unit>ms|s)\b)?"
-    r"(?: of (?P<reruns>\d+))?(?P<without> without the change)?"
+    r"(?P<instead>instead of (?:at least )?)?\b(?P<number>\d+(?:\.(?P<decimals>\d+))?)(?: (?P<unit>ms|s)\b)?"
+    r"(?: of (?P<reruns>\d+))?"
 )
 _UNITS = {"ms": MS, "s": SECOND, None: 1}
 
@@ -48,12 +50,12 @@ def find_false_clauses(answer, upper, lower):
         for figure in _FIGURE.finditer(clause):
             if name not in answer.measures:
                 candidates = [answer.end_us - answer.start_us]
-            elif figure["instead"] or figure["without"]:
+            elif figure["instead"]:
                 candidates = _list_candidates(figure, name, answer.measures[name].original, upper)
             else:
                 candidates = _list_candidates(figure, name, answer.measures[name].changed, lower)
             has_right_total = int(figure["reruns"] or answer.seeds) == answer.seeds
-            if not has_right_total or not any(_rounds_to(figure, value) for value in candidates):
+            if not has_right_total or not any(_is_printed_as(figure, value) for value in candidates):
                 yield f"the sentence has '{figure[0]}' in '{clause}'"
         for pattern, denied in _DENIALS.items():
             if re.search(pattern, clause) and any(answer.measures[denied].changed):
@@ -66,6 +68,9 @@ def _list_candidates(figure, name, values, lane):
     return [*values, mean(values), median(values), lane.get(name, values[0])]
 
 
-def _rounds_to(figure, value):
+def _is_printed_as(figure, value):
+    """Return whether the value gives this figure if it is rounded or, as a measured time is, cut off."""
     last_digit = 10 ** -len(figure["decimals"] or "")
-    return abs(value / _UNITS[figure["unit"]] - float(figure["number"])) <= last_digit / 2 + 1e-9
+    excess = round((value / _UNITS[figure["unit"]] - float(figure["number"])) / last_digit, 6)
+    is_cut_off = figure["unit"] is not None and 0 <= excess < 1
+    return is_cut_off or abs(excess) <= 0.5
