@@ -25,11 +25,12 @@ _LABEL_WIDTH = 13
 _TERM_COLORS = 6
 _TICK_SPACING_MIN = 10  # in cells
 _TICK_STEPS_US = tuple(digit * 10**power * MS for power in range(7) for digit in (1, 2, 5))
+_OLD_LEADER = "old leader"
 # An ordinary election has candidates, and even two leaders, for a moment. That does not deserve a lane.
-_OPTIONAL_LANES = ("old leader", "candidate")
+_OPTIONAL_LANES = (_OLD_LEADER, "candidate")
 _OPTIONAL_BAR_MIN_US: Micros = 150 * MS
 # If the screen is too low, these lanes go in this order, first those whose measure has no effect.
-_MINOR_LANES = {"slow": m.SLOW, "suspected": m.SUSPICIONS, "candidate": m.TERM, "old leader": m.TWO_LEADERS}
+_MINOR_LANES = {"slow": m.SLOW, "suspected": m.SUSPICIONS, "candidate": m.TERM, _OLD_LEADER: m.TWO_LEADERS}
 _ROWS_BESIDE_LANES = 3  # two headings and the axis
 # Slow responses alternate with fast ones. Shorter breaks are drawn as part of the bar, but do not count.
 _SLOW_BREAK_MAX_US: Micros = 300 * MS
@@ -100,7 +101,7 @@ def _fill(text: str, style: str) -> tuple[str, str]:
 
 
 def _is_worth_a_lane(name: str, bars: list[_Bar], answer: Answer) -> bool:
-    if name == "old leader" and answer.measures[m.TWO_LEADERS].is_effect:
+    if name == _OLD_LEADER and answer.measures[m.TWO_LEADERS].is_effect:
         return True
     if name in _OPTIONAL_LANES:
         return any(bar.end_us - bar.start_us >= _OPTIONAL_BAR_MIN_US for bar in bars)
@@ -137,7 +138,7 @@ def _list_lanes(seen: Observation, answer: Answer) -> dict[str, _Lane]:
     return {
         "also": _Lane(_build_other_fault_bars(clip(seen.other_faults))),
         "leader": _Lane([_build_leader_bar(period) for period in clip(seen.leaders)]),
-        "old leader": _Lane([_build_leader_bar(period) for period in clip(seen.stale_leaders)]),
+        _OLD_LEADER: _Lane([_build_leader_bar(period) for period in clip(seen.stale_leaders)]),
         "candidate": _Lane([_build_candidate_bar(group, votes) for group in campaigns]),
         "outage": _Lane(
             _build_plain_bars(clip(seen.client_outages), "bad", _SOLID), total(m.OUTAGE, seen.client_outages)

@@ -145,7 +145,7 @@ class Observer:
         seen.suspicions = [period for period in seen.suspicions if period.end_us > seen.start_us]
         seen.other_faults = [period for period in seen.other_faults if period.end_us >= seen.start_us]
         for step, violation in run.violations:
-            if step > self._question.fork_step:
+            if step > self._question.fork_step and violation.at_us >= seen.start_us:
                 seen.violations[violation.check_name] = violation.at_us
         return seen
 

@@ -15,6 +15,7 @@ _NOTICEABLE_US = 100 * MS  # the shortest outage, slow request, and piece of slo
 _WAIT_MIN_US = 50 * MS  # a redirect to the leader takes less
 _SLOWNESS_MAX_US = SECOND  # a longer gap is an outage, however slow the cluster is
 _IDLE_US = 2 * SECOND
+_BATCH_US = 20 * MS  # a disk completes the writes of one batch within this time
 
 
 @dataclass
@@ -33,7 +34,6 @@ class _Request:
 class _Gap:
     start_us: int
     end_us: int
-    ended_by: _Request | None = None
 
 
 def find_outages_and_slow_time(history, end_us):
@@ -48,6 +48,7 @@ def find_outages_and_slow_time(history, end_us):
         periods.append((gap.start_us, gap.end_us))
     late = [request for request in requests if request.has_succeeded and request.duration_us >= _NOTICEABLE_US]
     slow += [(request.start_us, request.end_us) for request in late]
+    slow += _list_rests(late, requests)
     pieces = _subtract(_merge(slow), outages)
     return outages, [(start_us, until_us) for start_us, until_us in pieces if until_us - start_us >= _NOTICEABLE_US]
 
@@ -72,7 +73,7 @@ def _read_history(history, end_us):
             request.end_us = line.at_us
             request.has_succeeded = line.kind == "ok" or line.error == NOT_SWAPPED
             if request.has_succeeded:
-                gaps.append(_Gap(gap_start_us, line.at_us, request))
+                gaps.append(_Gap(gap_start_us, line.at_us))
                 gap_start_us = line.at_us if pending else None
         previous_us = line.at_us
     if gap_start_us is not None:
@@ -96,13 +97,40 @@ def _is_slowness(gap, requests):
     length_us = gap.end_us - gap.start_us
     if length_us >= _SLOWNESS_MAX_US:
         return False
-    was_awaited = gap.ended_by is not None and 2 * gap.ended_by.duration_us >= length_us
+    pending = [request for request in requests if request.start_us <= gap.end_us <= request.end_us]
+    was_awaited = any(2 * (gap.end_us - request.start_us) >= length_us for request in pending)
     if _has_failure(requests, gap.start_us, gap.end_us) and not was_awaited:
         return False
-    writes = sorted((request for request in requests if request.is_write), key=lambda request: request.end_us)
+    writes = _list_successful_writes(requests)
     before = [write for write in writes if write.end_us <= gap.start_us]
-    after = [write for write in writes if write.start_us >= gap.end_us]
-    return any(write.has_succeeded and 2 * write.duration_us >= length_us for write in before[-1:] + after[:1])
+    after = [write for write in writes if write.start_us >= gap.end_us and write.end_us <= gap.end_us + _IDLE_US]
+    # A write that finishes at once may have just caught a batch, so the one after it counts too.
+    caught = [write for write in after if write.end_us - gap.end_us < _BATCH_US]
+    neighbors = [*_find_slowest_of_last_batch(before), *after[: len(caught) + 1]]
+    return any(2 * write.duration_us >= length_us for write in neighbors)
+
+
+def _list_successful_writes(requests):
+    writes = [request for request in requests if request.is_write and request.has_succeeded]
+    return sorted(writes, key=lambda write: write.end_us)
+
+
+def _find_slowest_of_last_batch(writes):
+    """Return a list with that write, or an empty one."""
+    slowest = []
+    for write in writes:
+        if not slowest or write.end_us - slowest[0].end_us >= _BATCH_US or write.duration_us >= slowest[0].duration_us:
+            slowest = [write]
+    return slowest
+
+
+def _list_rests(late, requests):
+    """List the periods from a late write to the start of the next late request."""
+    writes = _list_successful_writes(requests)
+    for request in late:
+        for write in _find_slowest_of_last_batch([write for write in writes if write.end_us < request.end_us]):
+            if write.duration_us >= _NOTICEABLE_US and 0 < request.start_us - write.end_us < _SLOWNESS_MAX_US:
+                yield write.end_us, request.start_us
 
 
 def _merge(periods):

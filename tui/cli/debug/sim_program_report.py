@@ -62,7 +62,7 @@ def format_program_report(report: ProgramReport, argv: Sequence[str], log_dir: s
         rows += _summary_rows(totals, has_messages=kind.has_messages, is_adaptive=report.plan.is_adaptive)
         rows += coverage_rows(report) + _known_rows(report)
     if (kind.servers or totals.seed_count == 1) and not report.coverage:  # overlapping faults must cause outages
-        rows += [("outage", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
+        rows += [("unserved", f"seed {totals.outage_seed}: {each.describe()}") for each in totals.worst_outages]
     if totals.state_checks:
         rows += _state_check_rows(totals.state_checks)
     rows += unchecked_rows(report)
@@ -217,7 +217,7 @@ def _pass_rows(report: ProgramReport) -> list[Row]:
         length = format_duration(outage.ended_us - outage.began_us)
         faults = format_count(len(outage.faults), "fault")
         rows.append(
-            ("outage", f"seed {totals.outage_seed}: no {outage.operation} succeeded for {length}, during {faults}")
+            ("unserved", f"seed {totals.outage_seed}: no {outage.operation} succeeded for {length}, during {faults}")
         )
     return rows + _state_check_rows([*kind_of(report.plan.options.servers).checks, *totals.state_checks])
 
