@@ -8,7 +8,7 @@ The run's protocols, such as Raft and gossip, add their own details through a `P
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace
 
@@ -169,7 +169,7 @@ def build_gap_claim(gap: Gap, step: int) -> TraceIncomplete:
 # ---- faults and processes --------------------------------------------------------------------------------------------
 
 
-def build_external_event_claim(external_event: ExternalEvent) -> Claim:
+def build_external_event_claim(external_event: ExternalEvent, expected_violations: Mapping[str, str] = {}) -> Claim:
     """Return the claim for an external event: a fault, a process state change or an invariant violation."""
     event = external_event.event
     if isinstance(event, FaultBegan):
@@ -177,7 +177,8 @@ def build_external_event_claim(external_event: ExternalEvent) -> Claim:
     if isinstance(event, FaultEnded):
         return claims.FaultStopped(external_event.step, event.id, event.reason, event.no_effect)
     if isinstance(event, CheckStatusChanged):
-        return claims.InvariantViolated(external_event.step, event.check_name, event.evidence)
+        turned_off = expected_violations.get(event.check_name, "")
+        return claims.InvariantViolated(external_event.step, event.check_name, event.evidence, turned_off)
     return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason, external_event.ending)
 
 

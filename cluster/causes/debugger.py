@@ -28,12 +28,18 @@ from cluster.causes.participants import is_node
 from cluster.causes.pattern_parser import ROLES
 from cluster.causes.patterns import ROLE_OR_LEADER_CHANGE, Match, Pattern, event_types, resolve_targets
 from cluster.causes.reasons import Reason, in_time_order, render_reasons
-from cluster.causes.rendering import format_violation, render
+from cluster.causes.rendering import render
 from cluster.causes.shiviz import export_shiviz
 from cluster.causes.silence import gap_claims, relevant_fault_claims
 from cluster.causes.step_claims import claims_at_step
 from cluster.causes.trace import RunTrace
-from cluster.causes.violations import CitedObservation, explain_violation, list_violations
+from cluster.causes.violations import (
+    CitedObservation,
+    choose_main_violation,
+    describe_violation,
+    explain_violation,
+    list_violations,
+)
 from cluster.causes.why import describe_message_outcome, explain_message, explain_step
 from cluster.causes.why_pattern import explain_match, explain_newest_match
 from cluster.commands.targets import is_client_name
@@ -289,13 +295,11 @@ class ReadOnlyDebugger(Generic[RunT]):
             # A program's repro opens at its first violation, which the first `to violation` must not skip.
             is_first = self.run.trace.protocols.has_user_nodes and not self._has_gone_to_violation
             step, violation = next((entry for entry in violations if entry[0] > self.step - is_first), violations[-1])
-            result = self._go_to_step(step, format_violation(violation.check_name, violation.evidence))
+            result = self._go_to_step(step, describe_violation(self.run.trace, violation))
             trace = self.run.trace
             turns = [f"  {describe_turn(trace, turn)}" for turn in trace.turns_at(step) if turn.is_observed]
             return msgspec.structs.replace(result, text=(*result.text, *turns))
-        return self._go_to_step(
-            self.run.violation_step, format_violation(self.run.violation.check_name, self.run.violation.evidence)
-        )
+        return self._go_to_step(self.run.violation_step, describe_violation(self.run.trace, self.run.violation))
 
     def _go_to_message(self, message_id: int) -> CommandResult:
         message = self.run.find_message(message_id)
@@ -324,8 +328,10 @@ class ReadOnlyDebugger(Generic[RunT]):
 
     def _violation_suffix(self) -> str:
         """Return a suffix that describes the run's violation, or "" if there is none."""
-        violation = self.run.violation
-        return "" if violation is None else f"; {format_violation(violation.check_name, violation.evidence)}"
+        if self.run.violation is None:
+            return ""
+        violation = choose_main_violation(self.run.trace, self.run.violation)
+        return f"; {describe_violation(self.run.trace, violation)}"
 
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""

@@ -5,7 +5,7 @@ A turn's *protocol events* are notable things that happened in it besides its ef
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from cluster.causes import rendering
@@ -77,6 +77,6 @@ def describe_sent_messages(protocols: ProtocolSet, turn: Turn) -> list[str]:
     return [rendering.render(claim) for claim in build_sent_claims(protocols, turn)]
 
 
-def describe_external_event(external_event: ExternalEvent) -> str:
-    """Describe a fault, a process change or a violation."""
-    return rendering.render(build_external_event_claim(external_event))
+def describe_external_event(external_event: ExternalEvent, expected_violations: Mapping[str, str] = {}) -> str:
+    """Describe a fault, a process change or a violation. `expected_violations` is that of the `RunTrace`."""
+    return rendering.render(build_external_event_claim(external_event, expected_violations))

@@ -69,6 +69,8 @@ class RunTrace:
     def __init__(self, protocols: ProtocolSet) -> None:
         self.protocols = protocols
         self.first_step = 0  # above 0 in a trimmed trace
+        # The checks that must fail because the user turned a setting off, each with that setting.
+        self.expected_violations: dict[str, str] = {}
         self.turns: list[Turn] = []
         self.losses: list[LostMessage] = []
         self.events: list[ExternalEvent] = []

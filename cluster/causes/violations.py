@@ -14,6 +14,7 @@ import msgspec
 from cluster.causes import claims
 from cluster.causes.claims import Claim
 from cluster.causes.explainer import ViolationQuery
+from cluster.causes.rendering import format_violation
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import explain_step
 from cluster.commands.injected_bugs import INJECTED_BUGS
@@ -54,6 +55,30 @@ def list_violations(trace: RunTrace) -> list[tuple[int, CheckStatusChanged]]:
     return [(record.step, record.event) for record in trace.events if isinstance(record.event, CheckStatusChanged)]
 
 
+class CheckFailure(Protocol):
+    @property
+    def check_name(self) -> str: ...
+    @property
+    def evidence(self) -> str: ...
+
+
+def describe_violation(trace: RunTrace, violation: CheckFailure) -> str:
+    """Format a violation of this run in one line."""
+    turned_off = trace.expected_violations.get(violation.check_name, "")
+    return format_violation(violation.check_name, violation.evidence, turned_off)
+
+
+def choose_main_violation(trace: RunTrace, first: CheckFailure, until_us: Micros | None = None) -> CheckFailure:
+    """Return the violation that sums up a run: `first`, unless that is expected and would hide one that is not."""
+    if first.check_name not in trace.expected_violations:
+        return first
+    for _, violation in list_violations(trace):
+        is_in_time = until_us is None or violation.at_us < until_us
+        if is_in_time and violation.check_name not in trace.expected_violations:
+            return violation
+    return first
+
+
 def explain_violation(
     trace: RunTrace,
     violation: CheckStatusChanged,
@@ -78,8 +103,9 @@ def explain_violation(
     query = ViolationQuery(step, violation.check_name, detail, cited, proof_steps, violation.at_us)
     causes = explainer.explain_violation(trace, query, nodes)
     bugs = [claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS]
+    turned_off = trace.expected_violations.get(violation.check_name, "")
     return [
-        claims.InvariantViolated(step, violation.check_name, violation.evidence),
+        claims.InvariantViolated(step, violation.check_name, violation.evidence, turned_off),
         *proof,
         *(explain_step(trace, step) if causes is None else causes),
         *(() if proof else bugs),

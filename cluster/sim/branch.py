@@ -23,6 +23,7 @@ from cluster.sim.lab_reporter import LabReporter
 from cluster.sim.no_effect import NoEffect
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.run_checker import RunListener
+from cluster.sim.safeguards import find_expected_violations
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
@@ -59,6 +60,7 @@ class Branch:
         self.fork_step = fork_step
         self.asked_at_us: Micros = 0
         self.trace = RunTrace(PROTOCOLS)
+        self.trace.expected_violations = find_expected_violations(setup)
         self._turn_recorder = TurnRecorder(self.trace.add, LabReporter(self._add_event))
         self.step_views = StepViews(self.trace, self._turn_recorder.step_times_us)
         self._stepped_run = SteppedRun(setup, run_listener, self._turn_recorder)

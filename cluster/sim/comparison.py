@@ -12,11 +12,12 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.debuggable_run import DebuggableRun, ReportedViolation
+from cluster.causes.debuggable_run import DebuggableRun
 from cluster.causes.debugger import RunT
 from cluster.causes.descriptions import describe_turn, format_seconds
-from cluster.causes.rendering import format_violation, render
+from cluster.causes.rendering import render
 from cluster.causes.step_claims import claims_at_step
+from cluster.causes.violations import CheckFailure, choose_main_violation, describe_violation
 from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_faults
@@ -102,17 +103,18 @@ def _compare_until(base: DebuggableRun, other: DebuggableRun, until_us: Micros, 
     return Comparison(conclusion, divergence, [*lines, *ending])
 
 
-def _find_violation(branch: DebuggableRun, until_us: Micros) -> ReportedViolation | None:
+def _find_violation(branch: DebuggableRun, until_us: Micros) -> CheckFailure | None:
     if branch.violation is None or branch.at_us(branch.violation_step) >= until_us:
         return None
-    return branch.violation
+    return choose_main_violation(branch.trace, branch.violation, until_us)
 
 
 def _compare_violations(base: DebuggableRun, other: DebuggableRun, until_us: Micros) -> list[str]:
+    """An expected violation is not a finding: it only repeats the change that the user made."""
     clauses = []
     for branch in (base, other):
         violation = _find_violation(branch, until_us)
-        if violation is not None:
+        if violation is not None and violation.check_name not in branch.trace.expected_violations:
             clauses.append(f"branch {branch.name} violates '{display_check(violation.check_name)}'")
     if len(clauses) == 1:
         return [f"only {clauses[0]}"]
@@ -192,7 +194,7 @@ def _describe_leadership(branch: Branch, step: int) -> str:
 def _describe_verdict(branch: Branch, until_us: Micros) -> str:
     violation = _find_violation(branch, until_us)
     if violation is not None:
-        return format_violation(violation.check_name, violation.evidence)
+        return describe_violation(branch.trace, violation)
     if branch.setup.reenactment is not None:
         return "all invariants hold, but the simulated clients differ from the live ones"
     return "all invariants hold"

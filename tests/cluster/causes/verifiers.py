@@ -750,6 +750,7 @@ def verify_invariant_violated(claim, facts):
         (facts.truth.steps, violation.check_name, violation.evidence),
         "the violation",
     )
+    require(not claim.turned_off, "no setting is turned off in these runs")
 
 
 @verifies(claims.Outage)

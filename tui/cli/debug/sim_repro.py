@@ -16,6 +16,7 @@ from cluster.commands import display_command
 from cluster.sim.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
 from cluster.sim.repro_search import search_for_violation
 from cluster.sim.run import Outcome
+from cluster.sim.safeguards import find_expected_violations
 from cluster.sim.setup import display_fault_kind
 from cluster.sim.shrink import ShrinkInterrupted, shrink
 from cluster.telemetry.base_report import Report
@@ -162,6 +163,8 @@ def _format_report(report: _ReplayReport, path: str) -> Iterator[str]:
     replayed = _violation_from_outcome(outcome)
     if is_same_run(repro, outcome):
         yield from _format_violation("result", replayed)
+        if setting := find_expected_violations(repro.setup).get(replayed.monitor):
+            yield f"This is expected, because a debugger change turned {setting} off."
         return
     yield from _format_violation("stored result", _violation_from_repro(repro))
     if outcome is None:

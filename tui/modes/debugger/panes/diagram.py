@@ -217,8 +217,10 @@ def _draw_external_event(line: LineBuffer, trace: RunTrace, row: DiagramRow, wid
         for external in row.events
     )
     line.put(_GUTTER_WIDTH, "━" * (width - _GUTTER_WIDTH), "cut" if begins else "line")
-    style = "bad" if is_violation_row(row) else "warn" if begins else "text"
-    label = trace.protocols.name_servers(f" {labels.describe_external_events(row.events)} ")
+    style = "warn" if begins else "text"
+    if is_violation_row(row, ignored_checks=trace.expected_violations):
+        style = "bad"
+    label = trace.protocols.name_servers(f" {labels.describe_external_events(row.events, trace.expected_violations)} ")
     text_width = width - _GUTTER_WIDTH - 3
     if (
         len(label) > text_width and trace.protocols.has_user_nodes

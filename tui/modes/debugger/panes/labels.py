@@ -7,7 +7,7 @@ The diagram shows the first one that fits.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 
 from cluster.causes.descriptions import describe_effects
@@ -141,7 +141,9 @@ def _format_message_counts(count_by_kind: Counter[str]) -> list[str]:
     return amounts + ([f"{others - responses} others"] if others > responses else [])
 
 
-def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
+def describe_external_events(
+    external_events: Sequence[ExternalEvent], expected_violations: Mapping[str, str] = {}
+) -> str:
     """Describe the faults, violations and process changes of one row, as in `#1 crash n3 for 1s: n3 is down`."""
     faults = []
     processes: dict[str, dict[NodeId, None]] = {}
@@ -151,6 +153,8 @@ def describe_external_events(external_events: Sequence[ExternalEvent]) -> str:
                 faults.append(f"#{number} {display_command(text)}")
             case FaultEnded(id=number, reason=why):
                 faults.append(f"#{number} ended ({why})")
+            case CheckStatusChanged(check_name=check_name, evidence=evidence) if check_name in expected_violations:
+                faults.append(format_violation(check_name, evidence, expected_violations[check_name]))
             case CheckStatusChanged(check_name=check_name, evidence=evidence):
                 faults.append(f"✖ {format_violation(check_name, evidence)}")
             case ProcessChanged(node=node) if external_event.ending:
