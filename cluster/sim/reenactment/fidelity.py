@@ -18,6 +18,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.history_line import HistoryLine
 from cluster.text.phrases import format_count
 
+CLIENTS_DIFFER: Final = "Client operations and log indexes differ from the live ones."
 _STEPS_BETWEEN_CHECKS: Final = 100
 # Unsteered gossip moves the last heartbeat before a silence by up to a round, and the detector's limit a little.
 _SAME_SUSPICION_ROUNDS: Final = 2
@@ -53,6 +54,7 @@ class Trial:
                 self.difference = self._find_difference(FOREVER_US)
                 break
             self.difference = self._find_difference(world.now)
+        self.steps = world.steps
         self.violated_checks = [violation.check_name for _, violation in simulation.violations]
         self.rejected_lines = world.script_run.rejected_lines if world.script_run else ()
 
@@ -93,11 +95,11 @@ def describe_fidelity(run: LiveRun, commands: Sequence[LiveCommand], trial: Tria
     sentences += _describe_violations(run, trial)
     sentences += [f"The simulator could not repeat this command: {line}." for line in trial.rejected_lines[:1]]
     sentences += _describe_window(run, commands, trial)
-    sentences.append("Client operations and log indexes differ from the live ones.")
+    sentences.append(CLIENTS_DIFFER)
     return tuple(sentences)
 
 
-def _format_time(at_us: Micros) -> str:
+def format_time(at_us: Micros) -> str:
     return f"{at_us / SECOND:.1f} s"
 
 
@@ -119,7 +121,7 @@ def _describe_difference(difference: Difference) -> list[str]:
     if difference.simulated is not None:
         simulated = f"{difference.simulated.node} wins term {difference.simulated.term}"
     return [
-        f"This simulation differs from the live run from {_format_time(difference.at_us)} on.",
+        f"This simulation differs from the live run from {format_time(difference.at_us)} on.",
         f"Live, {live}. Here, {simulated}.",
     ]
 
@@ -175,14 +177,14 @@ def _describe_window(run: LiveRun, commands: Sequence[LiveCommand], trial: Trial
     sentences = []
     if window.is_late:
         sentences.append(
-            f"It starts at {_format_time(window.start_us)}, by electing {trial.plan.start.leader}, "
+            f"It starts at {format_time(window.start_us)}, by electing {trial.plan.start.leader}, "
             "who was already the live leader."
         )
     if earlier := list_active_faults(commands, window.warm_us):
         numbers = ", ".join(f"#{fault.fault_id}" for fault in earlier)
         sentences.append(f"Older faults ({numbers}) begin again there, without their earlier effects.")
     if list_active_faults(commands, window.end_us):
-        sentences.append(f"It stops at {_format_time(window.end_us)}, and heals the faults that were still active.")
+        sentences.append(f"It stops at {format_time(window.end_us)}, and heals the faults that were still active.")
     if window.known_us == run.end_us and list_active_faults(commands, run.end_us):
-        sentences.append(f"The live run is known up to {_format_time(run.end_us)}; the rest is one possible future.")
+        sentences.append(f"The live run is known up to {format_time(run.end_us)}; the rest is one possible future.")
     return sentences

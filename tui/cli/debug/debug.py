@@ -27,8 +27,8 @@ from cluster.core.types import SECOND, Micros
 from cluster.sim.setup import FAULT_ALIASES, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.text.escaping import quote_path
-from cluster.text.input_files import read_input, read_script, starts_with
-from cluster.text.plaintext import mask_controls
+from cluster.text.input_files import RECORDING_MAGIC, read_input, read_script, starts_with
+from cluster.text.plaintext import GZIP_MAGIC, mask_controls
 from tui.cli.bug_list import break_option
 from tui.cli.completers import complete, list_faults
 from tui.cli.debug.screen import show_debugger, show_live_debugger, supports_full_screen
@@ -333,10 +333,11 @@ def _debug_simulation(
 ) -> int:
     """Call `run`, and then report what the current branch did not run. `lines` is empty for a repro."""
     from cluster.commands.script import parse_script_lines
+    from cluster.sim.reenactment.saved_branch import find_plan
     from tui.cli.debug.script_debug import derive_script_exit_code, format_notices, preview_run, report_branch
 
     setup = debugger.run.setup
-    if (plan := setup.reenactment) is not None:
+    if (plan := find_plan(debugger.run)) is not None:
         if is_plain_text:
             print("\n".join(map(mask_controls, plan.fidelity)))
         return run((), lambda: {"reenactment": {"faithful": plan.is_faithful, "fidelity": plan.fidelity}})
@@ -439,7 +440,8 @@ def _reenact(path: str, fault_id: int) -> Setup:
         if sys.stderr.isatty():
             print_error(f"{text} …", GOOD)
 
-    if not _is_recording(path) and (path.isdigit() or Path(path).is_file()):
+    is_other_file = Path(path).is_file() and not starts_with(path, GZIP_MAGIC)  # `Recording` says that it is compressed
+    if not _is_recording(path) and (path.isdigit() or is_other_file):
         raise UsageError("--what-if needs a recording of `faultline live`; a seed or a repro has branches without it")
     with closing(Recording(path)) as recording:
         print_warnings([each for each in recording.list_warnings() if each.code == INCOMPLETE_FILE])
@@ -482,7 +484,10 @@ def _open_repro(
     from cluster.sim.repro_format import REPRO_BYTES_MAX
     from tui.cli.debug.repro_files import decode_any_repro, divergence_note, has_usable_recording, open_stored_recording
 
-    repro = decode_any_repro(read_input(path, REPRO_BYTES_MAX), path)
+    data = read_input(path, REPRO_BYTES_MAX)
+    if data.startswith(RECORDING_MAGIC) and starts_with(path, GZIP_MAGIC):
+        raise UsageError(f"{path} is a recording, but it is compressed: decompress it first with gunzip")
+    repro = decode_any_repro(data, path)
     if not isinstance(repro, Repro):
         return _open_program_repro(ctx, repro, path, program, rerun=rerun)
     if program:

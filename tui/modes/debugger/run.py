@@ -35,12 +35,13 @@ from cluster.causes.own.failure_story.steps import find_story_step
 from cluster.causes.own.run import ObservedRun
 from cluster.causes.patterns import Match
 from cluster.causes.reasons import Reason
-from cluster.causes.rendering import format_violation
+from cluster.causes.violations import choose_main_violation, describe_violation
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros
 from cluster.external.logs.debugging import LogRun
 from cluster.sim.branch import Branch as SimulatedBranch
 from cluster.sim.debugger import Debugger
+from cluster.sim.reenactment.saved_branch import find_plan
 from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
 from tui.modes.debugger.view import Branch, DebugView
@@ -76,7 +77,9 @@ class DebugRun(DebugTarget):
             description=source, command=source if notice else "", output_lines=tuple(notice.splitlines())
         )
         if isinstance(debugger, Debugger):
-            self.view = replace(self.view, reenactment=debugger.run.setup.reenactment)
+            self.view = replace(
+                self.view, reenactment=find_plan(debugger.run), is_saved_branch=bool(debugger.run.setup.overrides)
+            )
         self.initial_step = debugger.step  # initially selected step
         self._update_view(branches=self._build_branches(), current_name=debugger.run.name)
 
@@ -262,7 +265,9 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
         held_messages: The IDs of the messages held at a breakpoint. Each gets a row at the end.
         diagram: A diagram built earlier for this run. It is extended, which is faster than building a new one.
     """
-    violation = run.violation
+    violation = ""
+    if run.violation is not None:
+        violation = describe_violation(run.trace, choose_main_violation(run.trace, run.violation))
     rows = (diagram or Diagram(run.trace)).rows()
     rows += tuple(
         [
@@ -283,9 +288,7 @@ def build_branch(run: DebuggableRun, held_messages: tuple[int, ...] = (), diagra
         parent=run.parent,
         fork_step=run.fork_step,
         fork_command=run.branch_command,
-        violation=""
-        if violation is None
-        else run.trace.protocols.name_servers(format_violation(violation.check_name, violation.evidence)),
+        violation=run.trace.protocols.name_servers(violation),
         line_of_step=run.find_line if isinstance(run, LogRun) else None,
         step_views=run.step_views if isinstance(run, SimulatedBranch | RecordedRun) else None,
         own_lab=run.opened if isinstance(run, ObservedRun) else None,

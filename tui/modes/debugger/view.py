@@ -91,6 +91,7 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     is_cancelable: bool = False  # whether esc cancels the running command
     is_live: bool = False  # a live cluster, which has only one branch
     reenactment: Reenactment | None = None  # set if the run is a simulation of a live run
+    is_saved_branch: bool = False  # whether the first branch already has changes, which came from a repro
 
     @property
     def branch(self) -> Branch:

@@ -27,7 +27,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.reenactment is not None:
         badge = "SIMULATION"
         description = "of the live run" if view.reenactment.is_faithful else "differs from the live run"
-        if branch.parent:
+        if branch.parent or view.is_saved_branch:
             description = "with your change"
     parts: list[list[Span]] = [
         [(badge, "badge"), (f" {description}", "title")],
