@@ -32,6 +32,10 @@ NODES_MAX: Final = 20
 _SEEDS: Final = 8  # a run that matches at all nearly always does so within a few seeds
 # A difference before the fault is often a stalled machine, which no seed repeats. A later start avoids it.
 _SEEDS_BEFORE_LATER_START: Final = 2
+# Seeds that differ from the live run at the same moment, with the same winner, usually share a cause that no seed
+# changes, such as a stalled machine. A later seed still matches now and then, so a quick search goes on.
+_SAME_DIFFERENCES_MAX: Final = 3
+_QUICK_SEARCH_STEPS: Final = 15_000
 # The last simulated heartbeat can be earlier than the live one, and a live timer can fire late.
 _TIMER_SLACK_HEARTBEATS: Final = 2
 LoadTrace = Callable[[Micros, Micros], RecordedRun | None]
@@ -92,13 +96,14 @@ def _run_trials(
     load_trace: LoadTrace | None,
     on_progress: Callable[[str], None],
 ) -> Iterator[Trial]:
-    """Yield attempts until one matches."""
+    """Yield attempts until one matches, or until more are not worth the wait."""
     windows = list_windows(run, commands, fault, find_policy(run, commands, fault.at_us))
     attempts = 0
     for window in windows:
         on_progress("reading the live run")
         setup = _build_setup(run, commands, fault, window, load_trace)
         has_reached_fault = False
+        failed: list[Trial] = []
         for seed in range(_SEEDS):
             if seed == _SEEDS_BEFORE_LATER_START and not has_reached_fault and window is not windows[-1]:
                 break
@@ -109,8 +114,24 @@ def _run_trials(
             if trial.difference is None:
                 return
             has_reached_fault |= trial.matches_until_us > fault.at_us
+            failed.append(trial)
+            if _is_search_stuck(failed):
+                break
         if has_reached_fault:
             return
+
+
+def _is_search_stuck(failed: Sequence[Trial]) -> bool:
+    """Return whether further seeds of a window are unlikely to match, and would also keep the user waiting."""
+    if len(failed) < _SAME_DIFFERENCES_MAX or sum(trial.steps for trial in failed) < _QUICK_SEARCH_STEPS:
+        return False
+    differences = set()
+    for trial in failed[-_SAME_DIFFERENCES_MAX:]:
+        assert trial.difference is not None, "the attempt has failed"
+        simulated = trial.difference.simulated
+        winner = "" if simulated is None else simulated.node
+        differences.add((trial.difference.at_us, winner))
+    return len(differences) == 1
 
 
 def _with_seed(setup: Setup, seed: int) -> Setup:

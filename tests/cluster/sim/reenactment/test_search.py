@@ -148,3 +148,18 @@ def test_refusal_names_its_reason(changes, fault_id, reason):
     lab, *events = play(TWO_PAUSES)
     with pytest.raises(UsageError, match=reason):
         reenact([replace(lab, **changes), *events], fault_id=fault_id)
+
+
+def count_attempts(live):
+    progress = []
+    plan = reenact(live, on_progress=progress.append).reenactment
+    return sum("attempt" in text for text in progress), plan.is_faithful
+
+
+def test_search_gives_up_on_a_repeated_difference_only_if_attempts_are_slow():
+    def plant_winner(live):
+        first, second = filter(is_election, live)
+        return [replace(each, node=first.node) if each is second else each for each in live]  # it was paused
+
+    assert count_attempts(plant_winner(play("at 8 pause leader 1s", nodes=5))) == (3, False)
+    assert count_attempts(plant_winner(play("at 1 pause leader 1s"))) == (8, False)
