@@ -124,6 +124,7 @@ class FaultlineApp(App[None]):
         config = options.config
         self._clock: FrameClock | None = None
         self._screens: dict[str, ModeScreen] = {}
+        self._screen_callbacks: list[Callable[[], None]] = []
         self._throttle = (ReducedMotionThrottle if config.of("motion") == "reduced" else PaneThrottle)(
             time.monotonic, self.modes
         )
@@ -255,6 +256,8 @@ class FaultlineApp(App[None]):
             if all(worker.group != "screen" or worker.is_finished for worker in self.workers):
                 self.run_worker(self._show_screen, name="screen", group="screen")  # type: ignore[arg-type]
             return
+        while self._screen_callbacks and ui.screen == self._current_screen_name():
+            self.call_later(self._screen_callbacks.pop(0))
         for screen in self.screen_stack:
             if isinstance(screen, ModeScreen):
                 shown = view if screen.VIEW is None else self.store.mode_view(screen.VIEW)
@@ -453,6 +456,10 @@ class FaultlineApp(App[None]):
             case _:
                 self.push_screen(self.modes.load_overlay(name)(self._theme_styles, self.painter, *arguments))
                 self._request_immediate_frame()
+
+    def call_when_screen_is_shown(self, callback: Callable[[], None]) -> None:
+        self._screen_callbacks.append(callback)
+        self.request_frame()
 
     def open_menu(self, query: str = "", *, is_standalone: bool = False) -> None:
         from tui.shell.menu import MenuScreen  # not needed for the first frame

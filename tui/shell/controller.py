@@ -116,6 +116,9 @@ class Controller:
         """
         return False
 
+    def handle_unbound_key(self, key: str, character: str) -> None:
+        """Respond to a key that has no action on this screen."""
+
     def click(self, click: Click) -> None:
         """Handle a click. The shell has already focused the pane."""
 

@@ -39,6 +39,9 @@ class Dashboard(Protocol):
     def open(self, name: str, /, *arguments: object) -> None:
         """Open "help", "menu", "palette", "themes" or a mode's overlay. Its constructor receives `arguments`."""
 
+    def call_when_screen_is_shown(self, callback: Callable[[], None], /) -> None:
+        """Call `callback` after any pending switch of screens. An overlay that opens before it delays the switch."""
+
     def suspend_to_shell(self) -> None:
         """Suspend the dashboard and return to the user's shell."""
 

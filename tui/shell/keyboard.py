@@ -51,11 +51,13 @@ class Keyboard:
             action = self._modes.for_key(key, self._store.ui)
         if action is None and key == "o":  # the footer's "O Menu" is easily read as lowercase
             action = self._modes.for_key("O", self._store.ui)
-        if action is not None:
-            self.run_action(action.name, key)
-            if action.name != "present":
-                self._store.dispatch(r.KeyPressed(action.key_with_label))
-        return action is not None
+        if action is None:
+            self._context.current.handle_unbound_key(key, character)
+            return False
+        self.run_action(action.name, key)
+        if action.name != "present":
+            self._store.dispatch(r.KeyPressed(action.key_with_label))
+        return True
 
     def run_action(self, name: str, key: str = "") -> None:
         """Run the action called `name`. If the user is not allowed to run it, show the reason instead."""

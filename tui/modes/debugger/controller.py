@@ -22,7 +22,7 @@ from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram_rows import FOLD, is_violation_row
 from cluster.causes.gossip.claims import RumourCoverage
 from cluster.core.errors import FaultlineError
-from tui.modes.debugger import commands
+from tui.modes.debugger import commands, lab_keys
 from tui.modes.debugger.copy_text import format_selected_message
 from tui.modes.debugger.navigator import DiagramNavigator
 from tui.modes.debugger.panes import causality, fidelity, selection, shown_nodes
@@ -270,6 +270,13 @@ class DebuggerController(Controller):
         self._search.cancel_queued_jumps()
         self._navigator.show_notice("")
 
+    def handle_unbound_key(self, key: str, character: str) -> None:
+        """During `visit`, the user may still take this screen for the lab, so say that it is not."""
+        if self._on_return is None or not (character and character.isprintable()):
+            return
+        names = [action.name for action in self._context.modes.actions if key in action.keys]
+        self._navigator.show_notice(lab_keys.format_notice(names))
+
     def _on_view_changed(self, target: DebugTarget, view: DebugView) -> None:
         if target is self._attached:
             self._store.set_mode_view(view)
@@ -421,7 +428,7 @@ class DebuggerController(Controller):
         if rest and self._view.is_live and self._timeline is not None and self._timeline.auto_scroll.is_paused:
             self._navigator.go_to_end()  # a new query is about the present, not about the previous query's step
         if command_name(line) == "what":
-            self._open_questions(line)
+            self.open_questions(line)
             return
         number = selection.selected_message(self._view, self._store.ui)
         # `drop` and `delay` default to the selected message.
@@ -432,11 +439,14 @@ class DebuggerController(Controller):
             self._execute_and_show_result(line, step, focus_output=focus_output), COMMAND_TASK_NAME
         )
 
-    def _open_questions(self, line: str) -> None:
+    def open_questions(self, line: str, typed_ahead: Sequence[tuple[str, str]] = ()) -> None:
+        """Open the dialog for a `what if` command. It receives the keys in `typed_ahead` once its menu has loaded."""
         from tui.modes.debugger.questions.dialog import QuestionDialog  # imports the simulator
 
         try:
-            QuestionDialog(self._context, self._target, self.run_command, self._line.open).open(line)
+            dialog = QuestionDialog(self._context, self._target, self.run_command, self._line.open)
+            dialog.typed_ahead.extend(typed_ahead)
+            dialog.open(line)
         except FaultlineError as error:
             self._navigator.show_notice(str(error))
 

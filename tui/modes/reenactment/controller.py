@@ -1,7 +1,8 @@
 """Opens the debugger on a re-enactment of the lab (`I`), and saves the lab's run as a script (`S`).
 
 While a re-enactment loads, a prompt shows the progress. The prompt takes every key, so none reaches the lab, and
-closing it cancels the work.
+closing it cancels the work. A second `I`, and the menu's keys after it, wait for the simulation. The prompt names any
+other key as ignored.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ from contextlib import closing
 from functools import partial
 from itertools import count
 from pathlib import Path
+
+from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import Micros
@@ -37,6 +40,8 @@ from tui.state import Prompt, hints
 
 LOADING_PROMPT = "reenacting"
 _FILE_PROMPT = "script:"
+_MENU_KEYS = ("up", "down", "j", "k", "enter")
+_MENU_FOLLOWS = "then the menu opens"
 NEEDS_BUILT_IN = {
     keys.REENACT.name: "what if needs the built-in cluster: to simulate your system, use faultline sim",
     keys.SAVE_SCRIPT.name: "saving a run as a script needs the built-in cluster",
@@ -49,7 +54,9 @@ class ReenactmentController(Controller):
         super().__init__(context)
         self._lab = context.controller_for_class(LabMode)
         self._loading: asyncio.Task[object] | None = None
-        self.prompts = {LOADING_PROMPT: lambda prompt, key, character: None, _FILE_PROMPT: self._handle_file_key}
+        self._menu_keys: list[tuple[str, str]] | None = None  # None until a second `I`
+        self._key_feedback = ""
+        self.prompts = {LOADING_PROMPT: self._handle_loading_key, _FILE_PROMPT: self._handle_file_key}
         self._store.listen(self._cancel_if_dismissed)
 
     def run_action(self, action: Action, key: str = "") -> None:
@@ -60,6 +67,8 @@ class ReenactmentController(Controller):
         elif (fault := self._choose_fault()) is None:
             self._dashboard.show_toast(NO_FAULT)
         elif not self._shows_progress:
+            self._menu_keys = None
+            self._key_feedback = ""
             self._show_progress(fault, "reading the run")
             self._dashboard.run_in_background(self._open(fault), "re-enact")
 
@@ -87,9 +96,24 @@ class ReenactmentController(Controller):
         return prompt is not None and prompt.kind == LOADING_PROMPT
 
     def _show_progress(self, fault: FaultBegan, progress: str) -> None:
-        label = "Re-enacting this run in the simulator   esc cancel"
         preview = hints(f"fault #{fault.id}: {fault.text}", f"{progress} …")
-        self._store.dispatch(r.PromptOpened(Prompt(LOADING_PROMPT, label, preview=preview)))
+        self._store.dispatch(r.PromptOpened(Prompt(LOADING_PROMPT, self._loading_label, preview=preview)))
+
+    @property
+    def _loading_label(self) -> str:
+        return f"Re-enacting this run in the simulator   esc cancel   {self._key_feedback}".rstrip()
+
+    def _handle_loading_key(self, prompt: Prompt, key: str, character: str) -> None:
+        if key in keys.REENACT.keys:
+            self._menu_keys = self._menu_keys or []
+            self._key_feedback = _MENU_FOLLOWS
+        elif self._menu_keys is not None and key in _MENU_KEYS:
+            self._menu_keys.append((key, character))
+            self._key_feedback = _MENU_FOLLOWS
+        else:
+            is_visible = character.isprintable() and character.strip()
+            self._key_feedback = f"{character if is_visible else key} was ignored"
+        self._store.dispatch(r.PromptOpened(replace(prompt, label=self._loading_label)))
 
     def _cancel_if_dismissed(self) -> None:
         if self._loading is not None and not self._shows_progress:
@@ -107,6 +131,12 @@ class ReenactmentController(Controller):
                 self._loading = None
                 self._store.dispatch(r.PromptClosed())
         self._context.controller_for_class(DebuggerMode).visit(run, on_return=partial(self._close, run))
+        if self._menu_keys is not None:
+            self._dashboard.call_when_screen_is_shown(self._open_menu)
+
+    def _open_menu(self) -> None:
+        if self._menu_keys is not None:
+            self._context.controller_for_class(DebuggerMode).open_questions("what if", self._menu_keys)
 
     async def _load(self, fault: FaultBegan) -> ReenactedRun:
         assert self._store.view.lab is not None, "it has had a fault"
@@ -126,6 +156,7 @@ class ReenactmentController(Controller):
 
     def _close(self, run: ReenactedRun) -> None:
         run.stop()
+        self._menu_keys = None  # esc may have come before the menu opened
         for pane in DebuggerMode.panes:
             self._dashboard.replace_renderer(pane, None)  # the painter remembers each pane's last view
         forget_drawings()

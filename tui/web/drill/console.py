@@ -253,6 +253,9 @@ class BrowserConsole:
         """Reject a request to copy to the host's clipboard."""
         self._reject("copy")
 
+    def call_when_screen_is_shown(self, callback: Callable[[], None], /) -> None:
+        callback()
+
     def suspend_to_shell(self) -> None:
         """Reject a request for the host's shell."""
         self._reject("shell")

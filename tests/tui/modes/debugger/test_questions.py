@@ -22,6 +22,8 @@ from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.questions.dialog import TASK_NAME
 from tui.modes.debugger.questions.worker import QuestionWorker
 from tui.modes.debugger.run import DebugRun
+from tui.shell.overlays import Overlay
+from tui.shell.screen import ModeScreen
 
 pytestmark = pytest.mark.exhaustive
 
@@ -60,6 +62,38 @@ async def test_menu_answers_a_question_and_opens_its_branch() -> None:
         assert run.view.branch.fork_command == "fault 1 lasts 50ms"
         await press_and_wait(pilot, "v")
         assert "branch c elects no new leader, but branch a elects n" in text_of(app, "pulse")
+
+
+async def type_while_menu_loads(*keys: str) -> tuple[str, str]:
+    """Return the text of the dialog, or "" if it has closed, and the text of the command line."""
+    run = DebugRun(open_script(PAUSE), "seed 4")
+    await run.advance()
+    ui = ui_state(screen="timeline", has_lab=False)
+    app = FaultlineApp(IdleSession(), EMPTY, ui, dashboard_options=DashboardOptions([DebuggerMode(run)]))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await painted(pilot)
+        async with run._debugger_lock:  # the menu waits for it
+            for key in ("I", *keys):  # all of them reach the debugger's screen, as in one read from the terminal
+                app.post_message(ModeScreen.KeyPressed(key, key if len(key) == 1 else ""))
+            await painted(pilot)
+        await press_and_wait(pilot)  # for the menu
+        await press_and_wait(pilot)  # for the answer
+        dialog = text_of(app, "overlay") if isinstance(app.screen, Overlay) else ""
+        return dialog, app.store.ui.prompt.value if app.store.ui.prompt else ""
+
+
+async def test_keys_typed_while_the_menu_loads_ask_the_question() -> None:
+    dialog, _ = await type_while_menu_loads("down", "enter")
+    assert "With a pause of 100 ms, there is no election" in dialog
+
+
+async def test_keys_typed_while_the_menu_loads_complete_a_command() -> None:
+    assert await type_while_menu_loads(*["down"] * 4, "enter", *"50ms") == ("", "what if fault 1 lasts 50ms")
+
+
+@pytest.mark.parametrize("key", ["escape", "q"])
+async def test_menu_can_be_closed_before_it_has_loaded(key: str) -> None:
+    assert await type_while_menu_loads("down", key) == ("", "")
 
 
 def test_worker_gives_the_same_answer_as_replays() -> None:

@@ -13,6 +13,8 @@ import pytest
 from msgspec.structs import replace
 
 import cluster
+from cluster.causes.debug_commands import parse_command
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.core.types import MS, SECOND
 from cluster.session.journal import Journal
 from cluster.session.playback import Playback
@@ -20,11 +22,14 @@ from cluster.telemetry.events import FaultBegan, FaultEnded, RoleReported, Super
 from cluster.telemetry.traffic import KIND_USER_NODES
 from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy
+from tui.modes.debugger import lab_keys
 from tui.modes.debugger.panes import selection
+from tui.modes.debugger.screen import DebuggerScreen
 from tui.modes.debugger.view import DebugView
 from tui.modes.drill.mode import DrillMode
 from tui.modes.reenactment import controller
 from tui.modes.registry import load_modes, load_user_node_modes
+from tui.shell.overlays import Overlay
 from tui.state import UiState
 
 LAB = replace(healthy().lab, at_us=SECOND)
@@ -162,6 +167,41 @@ async def test_loading_ignores_keys_and_ends_with_escape_or_with_its_worker(repl
         await until(pilot, lambda: toasts(app))
         assert toasts(app) == ["the re-enactment failed: its worker process exited with status -9"]
         assert app.store.ui.prompt is None
+
+
+@pytest.mark.exhaustive
+async def test_loading_names_an_ignored_key_and_keeps_those_for_the_menu(replay, stopped_workers):
+    async with replay() as (app, pilot):
+        await pilot.press("I", "2")
+        await until(pilot, lambda: stopped_workers)
+        assert "2 was ignored" in text_of(app, "narrator")
+        await pilot.press("I", "down")
+        await painted(pilot)
+        assert "then the menu opens" in text_of(app, "narrator")
+        stopped_workers[0].send_signal(signal.SIGCONT)
+        await until(pilot, lambda: isinstance(app.screen, Overlay))
+        assert isinstance(app.screen_stack[-2], DebuggerScreen)
+        await until(pilot, lambda: "▸" in text_of(app, "overlay"))
+        assert "▸ with a pause of" in text_of(app, "overlay")
+        await pilot.press("escape")
+        await painted(pilot)
+        assert "matches the live run" in text_of(app, "narrator")
+
+
+@pytest.mark.exhaustive
+async def test_lab_key_in_the_simulation_says_what_to_do_instead(replay):
+    async with replay() as (app, pilot):
+        await reenact(app, pilot)
+        for key, advice in (("x", "use ':crash leader'"), ("H", "use ':heal'"), ("6", "press : for a command")):
+            await pilot.press(key)
+            await painted(pilot)
+            assert f"This is a simulation: {advice}. esc returns to the lab." in text_of(app, "narrator")
+
+
+@pytest.mark.parametrize(("name", "command"), lab_keys.COMMAND_BY_ACTION.items())
+def test_notice_for_a_lab_key_fits_a_line_and_has_the_key_s_command(name, command):
+    assert len(lab_keys.format_notice([name])) <= 78  # the narration has a margin on each side
+    assert parse_command(command, PROTOCOLS).command.verb == load_modes().by_name[name].verb
 
 
 @pytest.mark.exhaustive

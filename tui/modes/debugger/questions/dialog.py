@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import Callable
 
 from msgspec.structs import replace
@@ -29,6 +30,7 @@ class QuestionDialog:
         asked: The question that is being answered or has been answered, or "" while the menu is shown.
         progress: The number of finished reruns, and their total. The total is 0 until the first one starts.
         error: Why the last question has no answer.
+        typed_ahead: The keys that wait for the menu, each with its character.
     """
 
     def __init__(
@@ -53,6 +55,9 @@ class QuestionDialog:
         self.progress = (0, 0)
         self.result: QuestionResult | None = None
         self.error = ""
+        self.typed_ahead: deque[tuple[str, str]] = deque()
+        self.has_opened_command_line = False
+        self.on_menu_loaded: Callable[[], object] = lambda: None
 
     def open(self, line: str) -> None:
         """Show the dialog for a `what if` command. Raise `UsageError` if the command is invalid."""
@@ -68,6 +73,7 @@ class QuestionDialog:
 
     async def _load_menu(self) -> None:
         self.menu = await self._run.call(lambda debugger: build_menu(debugger.run, self._step, self._message_id))
+        self.on_menu_loaded()
         self._dashboard.request_frame()
 
     def move_selection(self, by: int) -> None:
@@ -84,6 +90,7 @@ class QuestionDialog:
         choice = self.menu.choices[self.index]
         if choice.is_incomplete:
             self._open_command_line(choice.command)
+            self.has_opened_command_line = True
             return True
         command = parse_command(choice.command, self._run.view.branch.trace.protocols)
         assert isinstance(command, WhatIf), "the menu has only questions"

@@ -12,12 +12,14 @@ from tui.modes.debugger.questions.dialog import QuestionDialog
 from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
 from tui.shell.painter import Painter
+from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import draw_bar, fit, merge_spans, window_around, wrap_to_rows
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
 _MOVES = {"up": -1, "k": -1, "down": 1, "j": 1}
+_CLOSING_KEYS = ("escape", "q")
 _PROGRESS_WIDTH = 40
 _SENTENCE_LINES_MAX = 6
 _LEGEND = "● it happened in that rerun.  Outage: 100 ms or more without any success."
@@ -28,6 +30,7 @@ class QuestionScreen(Overlay):
         super().__init__(theme_styles, painter)
         self._dialog = dialog
         self._choice_by_line: dict[int, int] = {}
+        dialog.on_menu_loaded = lambda: self.call_later(self._press_typed_ahead)
 
     def render_header(self, ui: UiState) -> Row:
         result = self._dialog.result
@@ -77,18 +80,42 @@ class QuestionScreen(Overlay):
 
     def on_key(self, event: events.Key) -> None:
         dialog = self._dialog
-        is_waiting = bool(dialog.asked) and dialog.result is None
-        if event.key in _MOVES and not dialog.asked:
-            dialog.move_selection(_MOVES[event.key])
-        elif event.key == "enter":
-            self._confirm()
-        elif event.key in ("I", "shift+i") or (is_waiting and event.key in ("escape", "q")):
-            dialog.show_menu()
-        else:
-            return  # `Overlay` scrolls, copies and closes
+        is_loading = dialog.menu is None and not dialog.asked
+        if event.key != "escape" and (is_loading or dialog.typed_ahead):
+            dialog.typed_ahead.append((event.key, event.character or ""))
+        elif not self._press(event.key):
+            return  # `Overlay` scrolls and copies
         event.stop()
         event.prevent_default()
+
+    def _press_typed_ahead(self) -> None:
+        while self._dialog.typed_ahead:
+            key, character = self._dialog.typed_ahead.popleft()
+            if self.is_active:
+                self._press(key)
+            elif self._dialog.has_opened_command_line:  # these keys complete the question
+                self.app.post_message(ModeScreen.KeyPressed(key, character))
+
+    def _press(self, key: str) -> bool:
+        """Return whether the dialog has used the key."""
+        dialog = self._dialog
+        is_waiting = bool(dialog.asked) and dialog.result is None
+        if key in _MOVES and not dialog.asked:
+            dialog.move_selection(_MOVES[key])
+        elif key == "enter":
+            self._confirm()
+        elif key in ("I", "shift+i") or (is_waiting and key in _CLOSING_KEYS):
+            dialog.show_menu()
+        elif key in _CLOSING_KEYS:  # `Overlay` does not receive a key that was typed while this screen opened
+            self._close()
+        else:
+            return False
         self.post_message(self.RepaintRequested())
+        return True
+
+    def _close(self) -> None:
+        if self.is_active:
+            self.dismiss()
 
     def on_row_pane_clicked(self, message: RowPane.Clicked) -> None:
         message.stop()
