@@ -14,7 +14,7 @@ from cluster.sim.overrides import parse_override
 from cluster.sim.setup import Setup
 
 # Each of these checks only confirms that its setting is on. Raft is safe without either.
-_CHECK_BY_SAFEGUARD: Final = {"pre_vote": PreVoteQuorum.name, "check_quorum": CheckQuorum.name}
+CHECK_BY_SAFEGUARD: Final = {"pre_vote": PreVoteQuorum.name, "check_quorum": CheckQuorum.name}
 
 
 def find_expected_violations(setup: Setup) -> dict[str, str]:
@@ -22,8 +22,8 @@ def find_expected_violations(setup: Setup) -> dict[str, str]:
     settings = {}
     for override in map(parse_override, setup.overrides):
         match override.action:
-            case LabCommand(model.SetSetting(setting=setting, value=value)) if setting in _CHECK_BY_SAFEGUARD:
+            case LabCommand(model.SetSetting(setting=setting, value=value)) if setting in CHECK_BY_SAFEGUARD:
                 is_off = setting in bugs_in(with_setting(Policy(), setting, value))
                 if is_off and setting not in setup.injected_bugs:
-                    settings[_CHECK_BY_SAFEGUARD[setting]] = setting
+                    settings[CHECK_BY_SAFEGUARD[setting]] = setting
     return settings

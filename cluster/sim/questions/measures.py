@@ -15,10 +15,9 @@ from typing import Final
 
 import msgspec
 
-from cluster.check.invariants.check_quorum import CheckQuorum
-from cluster.check.invariants.pre_vote_quorum import PreVoteQuorum
 from cluster.core.types import MS, Micros
 from cluster.sim.questions.observation import Observation, Period
+from cluster.sim.safeguards import CHECK_BY_SAFEGUARD
 
 ELECTIONS: Final = "elections"
 TERM: Final = "highest_term"
@@ -38,8 +37,6 @@ _TIME_DIFFERENCE_MIN_US: Micros = 15 * MS
 # Nobody would notice a difference of less than a tenth, unless it is large in itself.
 _TIME_SHARE_MIN = 0.1
 _TIME_DIFFERENCE_LARGE_US: Micros = 100 * MS
-# These checks only confirm that a safeguard is off.
-_SAFEGUARD_CHECKS = (PreVoteQuorum.name, CheckQuorum.name)
 
 
 class Measure(msgspec.Struct, frozen=True):
@@ -107,7 +104,9 @@ def is_noticeable(before_us: float, after_us: float) -> bool:
 
 
 def list_failed_checks(seen: Observation, end_us: Micros) -> list[str]:
-    return [name for name, at_us in seen.violations.items() if at_us <= end_us and name not in _SAFEGUARD_CHECKS]
+    """List the checks that have failed by then, except those that only confirm that a safeguard is off."""
+    failed = [name for name, at_us in seen.violations.items() if at_us <= end_us]
+    return [name for name in failed if name not in CHECK_BY_SAFEGUARD.values()]
 
 
 def _total_us(periods: Iterable[Period], end_us: Micros) -> Micros:

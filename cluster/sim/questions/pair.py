@@ -25,13 +25,14 @@ _VISIBLE_MIN_US: Final[Micros] = 100 * MS
 def choose_pair(pairs: Sequence[Pair], measures: dict[str, Measure], real: dict[str, int]) -> int:
     """Return the index of the pair to draw."""
 
-    def rank(index: int) -> tuple[int, int, bool, bool, float]:
+    def rank(index: int) -> tuple[int, int, bool, bool, bool, float]:
         is_unlike_real = bool(measures[m.ELECTIONS].original[index]) != bool(real[m.ELECTIONS])
         return (
             len(list_missing_effects(measures, index)),
             len(list_chance_differences(measures, index)),
             has_unequal_faults(pairs[index]),
             is_unlike_real,
+            _has_other_winners(pairs[index]) and not measures[m.ELECTIONS].is_effect,
             _measure_distance(measures, index),
         )
 
@@ -71,11 +72,22 @@ def has_unequal_faults(pair: Pair) -> bool:
     return len(before) != len(after)
 
 
+def _has_other_winners(pair: Pair) -> bool:
+    before, after = ([(period.node, period.term) for period in seen.leaders] for seen in pair)
+    return before != after
+
+
 def _measure_distance(measures: dict[str, Measure], index: int) -> float:
-    """Sum how far both reruns are from the medians of their sides, each as a share of that side's range."""
+    """Sum how far a pair is from the ideal: at the medians, and equal wherever there is no effect."""
     distance = 0.0
     for name, measure in measures.items():
-        for values in (measure.original, measure.changed):
-            if name != m.NO_PROGRESS and max(values) > min(values):
-                distance += abs(values[index] - m.median(values)) / (max(values) - min(values))
+        both = measure.original + measure.changed
+        if name == m.NO_PROGRESS or max(both) == min(both):
+            continue
+        before = measure.original[index]
+        after = measure.changed[index]
+        offset = abs(before - m.median(measure.original)) + abs(after - m.median(measure.changed))
+        if not measure.is_effect:
+            offset += 2 * abs(after - before)  # a difference by chance misleads more than an untypical value
+        distance += offset / (max(both) - min(both))
     return distance
