@@ -1,7 +1,7 @@
 """`LabClient`: a simulated client that behaves like one of a live lab, so that both see the same outages.
 
 A seed's own clients vary on purpose: some are impatient, some hardly write, and some keep changing nodes. A lab's
-clients send at a fixed rate, wait a second for a response, and follow a redirect at once (see `cluster.workload`).
+clients take turns at a fixed rate, wait a second for a response, and follow a redirect at once.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from cluster.core.policy import ClientPolicy
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.sim.clients import Client
+from cluster.sim.rng import SeededRng
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -36,6 +37,7 @@ class LabClient(Client):
         self._switches_nodes = False
         self._interval_us = LAB_CLIENT_COUNT * SECOND // LAB_RATE
         self._due_us: Micros = 0  # of the current operation
+        self._offset_us: Micros = 0  # the same for all clients; it decides how short an outage looks
         self._redirects = 0
         self._unresponsive: list[NodeId] = []  # since the last success
 
@@ -49,19 +51,22 @@ class LabClient(Client):
 
     def reseed(self, seed: int) -> None:
         super().reseed(seed)
+        self._offset_us = SeededRng(seed, "lab clients").randrange(SECOND)
         self.restart_pacing()
 
     def restart_pacing(self) -> None:
-        """Send the next operation at a random time within one interval. That time decides how short an outage looks."""
+        """Send the next operation at this client's turn within the interval."""
         self._workload_version = (self._workload_version or 0) + 1
-        wait_us = self._rng.randrange(self._interval_us)
+        turn_us = self._offset_us + self.number * self._interval_us // LAB_CLIENT_COUNT
+        wait_us = (turn_us - self._world.now) % self._interval_us
         self._due_us = self._world.now + wait_us
         if self._operation is None:
             self._world.call_later(wait_us, self.start_next_operation, self._workload_version)
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
         now_us = self._world.now
-        self._due_us = max(self._due_us + self._interval_us, now_us - CATCH_UP_OPERATIONS * self._interval_us)
+        missed = (now_us - self._due_us) // self._interval_us
+        self._due_us += max(1, missed - CATCH_UP_OPERATIONS) * self._interval_us
         self._world.call_later(max(0, self._due_us - now_us), self.start_next_operation, self._workload_version)
 
     def _retry_or_finish(self, reply: Reply, node: NodeId) -> None:

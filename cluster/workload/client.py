@@ -15,6 +15,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections.abc import Iterable
+from math import floor
 
 from cluster.check.acked_writes import DurabilityResult, check_acked_writes
 from cluster.clock.monotonic import now_us
@@ -50,10 +51,15 @@ CATCH_UP_OPERATIONS = 2
 
 
 class Pacer:
-    """A rate limiter. Await `wait` before every operation."""
+    """A rate limiter. Await `wait` before every operation.
 
-    def __init__(self, rate: float) -> None:
+    Operations are due at `phase`, from 0 to 1, within each interval of the clock that all clients share. If the clients
+    sent at the same moment, a failover could fall between two of their bursts, and go unnoticed.
+    """
+
+    def __init__(self, rate: float, phase: float = 0.0) -> None:
         self.rate = rate
+        self._phase = phase
         self._due = 0.0
         self._changed = asyncio.Event()
 
@@ -82,7 +88,8 @@ class Pacer:
         if self.rate <= 0:
             return None
         interval = 1.0 / self.rate
-        self._due = max(self._due + interval, now - CATCH_UP_OPERATIONS * interval)
+        last_turn = floor(now * self.rate - self._phase) + self._phase
+        self._due = max(self._due + interval, (last_turn - CATCH_UP_OPERATIONS) * interval)
         return self._due - now
 
 
@@ -127,7 +134,7 @@ class Client:
         )
         self._chooser = OperationChooser(spec.name, spec.incarnation, spec.secret, spec.client_count, rng)
         self._acknowledged = AcknowledgedWrites()
-        self._pace = Pacer(spec.rate)
+        self._pace = Pacer(spec.rate, phase=int(spec.name[1:]) / max(1, spec.client_count) % 1)
         self._process = first_process_number(spec.name, spec.incarnation)
         self._link: SupervisorLink
 

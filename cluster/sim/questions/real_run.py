@@ -27,7 +27,7 @@ def find_real_run(question: Question, actual: Observation, end_us: Micros) -> Re
     live = None if plan is None or question.setup.overrides else plan.live
     if plan is not None and live is not None and plan.steered_until_us > question.start_us:
         seen = _observe_live_run(live, question.start_us, min(end_us, plan.steered_until_us))
-        unknown = [m.TERM, m.TWO_LEADERS, m.VIOLATIONS]
+        unknown = [m.TWO_LEADERS, m.VIOLATIONS]
         has_clients = live.outages is not None
     else:
         seen = actual
@@ -47,6 +47,7 @@ def _observe_live_run(live: LiveOutcome, start_us: Micros, end_us: Micros) -> Ob
         start_us=start_us,
         end_us=end_us,
         elected_at_us=[at_us for at_us in live.elected_at_us if at_us >= start_us],
+        candidates=[Period(at_us, end_us, term=term) for at_us, term in live.terms],
         suspicions=[Period(at_us, end_us) for at_us in live.suspected_at_us],
         client_outages=clip_periods(live.outages or (), start_us, end_us),
         slow=clip_periods(live.slow_periods, start_us, end_us),

@@ -24,7 +24,7 @@ from cluster.sim.reenactment.start import find_policy, find_start_state, list_wi
 from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_windows
 from cluster.sim.schedule import format_timed_command
 from cluster.sim.setup import Setup, check_setup
-from cluster.telemetry.events import Event, FaultBegan, LabOpened, SuspicionChanged
+from cluster.telemetry.events import Event, FaultBegan, LabOpened, RoleReported, SuspicionChanged
 from cluster.telemetry.history_line import HistoryLine
 
 # Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
@@ -188,10 +188,19 @@ def _find_live_outcome(run: LiveRun, window: Window) -> LiveOutcome:
     service = run.find_service(window.warm_us, window.known_us)
     return LiveOutcome(
         elected_at_us=[each.at_us for each in run.elections if window.warm_us < each.at_us <= window.known_us],
+        terms=_list_terms(run, window),
         suspected_at_us=[each.at_us for each in suspicions if each.is_suspected],
         outages=None if service is None else _list_outages(service, window.known_us),
         slow_periods=[] if service is None else list(service.slow_periods),
     )
+
+
+def _list_terms(run: LiveRun, window: Window) -> list[tuple[Micros, int]]:
+    terms = [(window.start_us, run.election_before(window.warm_us).term)]
+    for role in run.find(RoleReported, window.warm_us, window.known_us):
+        if role.term > terms[-1][1]:
+            terms.append((role.at_us, role.term))
+    return terms
 
 
 def _list_outages(service: Service, known_us: Micros) -> list[tuple[Micros, Micros]]:

@@ -128,11 +128,9 @@ class Judge:
         known_us = min(answer.end_us, case.real.end_us)
         if not known_us - _STATE_INTERVAL_US <= min(answer.end_us, answer.real_end_us) <= known_us:
             yield f"the real run is known until {known_us}, and not {answer.real_end_us}"
-        # A re-enactment does not keep the live run's terms.
-        required = (ELECTIONS, SUSPICIONS, OUTAGE, SLOW) if case.is_reenacted else _LANE_MEASURES
         for name in MEASURES:
             if name not in answer.real:
-                if name in required:
+                if name in _LANE_MEASURES:
                     yield f"the real {name} is missing"
             elif name not in real or not agrees(name, answer.real[name], real[name]):
                 yield f"the real {name} is shown as {answer.real[name]}, but is {real.get(name)}"

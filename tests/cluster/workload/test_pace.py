@@ -37,6 +37,12 @@ def test_catch_up_after_a_stall_is_bounded() -> None:
     assert waits[CATCH_UP_OPERATIONS + 1 :] == [round(0.1 * n, 6) for n in range(1, 10 - CATCH_UP_OPERATIONS)]
 
 
+def test_clients_take_turns_again_after_a_common_stall() -> None:
+    paces = [Pacer(10.0, phase=number / 4) for number in range(4)]
+    next_waits = [_waits(pace, *[160.01] * (CATCH_UP_OPERATIONS + 2))[-1] for pace in paces]
+    assert next_waits == [0.09, 0.015, 0.04, 0.065]
+
+
 def test_nothing_is_due_at_rate_zero() -> None:
     assert _waits(Pacer(0.0), 100.0, 200.0) == [None, None]
 
