@@ -183,7 +183,9 @@ class OutageMeter:
         """Judge the undecided gaps by the write that has just succeeded."""
         while self._undecided and self._undecided[0].end_us <= invoked_us:
             gap = self._undecided[0]
-            if _is_late(self._latency_us, gap):
+            # The write may have overtaken earlier ones, whose batch is about to finish.
+            waits_us = [self._last_us - since_us for since_us in self._invoked_us.values() if since_us >= gap.end_us]
+            if _is_late(max([self._latency_us, *waits_us]), gap):
                 self._add_late(gap)
             elif self._last_us - gap.end_us < _BATCH_US:
                 return

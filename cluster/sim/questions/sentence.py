@@ -180,6 +180,9 @@ def _describe_time(name: str, measure: Measure, shown: int) -> str:
     before_us = measure.original[shown]
     after_us = measure.changed[shown]
     is_shown = shows_effect(name, measure, shown)
+    if not after_us and is_shown and max(measure.changed) < min(measure.original) and not measure.changed_unfinished:
+        before = _format_time(before_us, is_unfinished=shown in measure.original_unfinished)
+        return f"{lasts} at most {format_elapsed(max(measure.changed))} instead of {before}"
     differs_in_runs = count_runs(measure.changed) != count_runs(measure.original)
     if happens and differs_in_runs and not (is_shown and after_us):
         return f"{happens} {_format_runs(measure)}"

@@ -106,8 +106,11 @@ def _is_slowness(gap, requests):
     after = [write for write in writes if write.start_us >= gap.end_us and write.end_us <= gap.end_us + _IDLE_US]
     # A write that finishes at once may have just caught a batch, so the one after it counts too.
     caught = [write for write in after if write.end_us - gap.end_us < _BATCH_US]
-    neighbors = [*_find_slowest_of_last_batch(before), *after[: len(caught) + 1]]
-    return any(2 * write.duration_us >= length_us for write in neighbors)
+    waits_us = [write.duration_us for write in _find_slowest_of_last_batch(before)]
+    for write in after[: len(caught) + 1]:
+        overtaken = [each for each in requests if gap.end_us <= each.start_us <= write.end_us <= each.end_us]
+        waits_us += [write.end_us - each.start_us for each in overtaken]  # which include the write itself
+    return any(2 * wait_us >= length_us for wait_us in waits_us)
 
 
 def _list_successful_writes(requests):

@@ -61,6 +61,10 @@ def test_write_that_catches_a_batch_does_not_turn_a_slow_disk_into_an_outage():
     assert measure(*first, (416, 419, "ok"), (420, 620, "ok"), (700, 702, "ok"))[0] == []
 
 
+def test_write_that_overtakes_slow_ones_does_not_end_the_slowness():
+    assert measure((0, 202, "ok"), (203, 405, "ok"), (374, 404, "ok")) == ([], [(0, 202), (203, 405)])
+
+
 def test_failover_on_slow_disks_is_an_outage():
     rejected = [(start, start + 1, "fail") for start in (400, 500, 600, 700)]
     slow = [(start, start + 190, "ok") for start in (0, 200, 810, 1_010)]

@@ -94,3 +94,9 @@ def test_lanes_do_not_differ_where_the_table_has_no_effect():
     assert list_chance_differences(compared, 0) == [measures.ELECTIONS]
     assert choose_pair(pairs, compared, {measures.ELECTIONS: 1}) == 2
     assert choose_pair(pairs, compared, {measures.ELECTIONS: 0}) == 3
+
+
+def test_rare_short_outage_is_worded_by_its_longest():
+    changed, compared = compare_outages([1_000] * 5, [0, 0, 0, 0, 102])
+    sentence = build_sentence("with it", compared, 0, changed, real={measures.ELECTIONS: 0}, shortest=changed[0])
+    assert sentence.endswith("the outage lasts at most 102 ms instead of 1.0 s.")
