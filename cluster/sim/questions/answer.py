@@ -30,7 +30,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
         fault: The command of the fault that the question is about, or "".
         startup_us: The part of that fault's duration in which its node starts again.
         seeds: The number of reruns of each side.
-        stop_reason: Why the comparison ends early, such as "more faults follow", or "".
+        stop_reason: Why the comparison ends early, such as "the faults go on", or "".
         real: The measures of what really happened, up to `real_end_us`, as far as they are known.
         real_unfinished: The names of those that are only lower bounds.
         is_live: Whether `real` is of a live run. Otherwise it is of `original`.

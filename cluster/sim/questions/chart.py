@@ -32,6 +32,7 @@ _OPTIONAL_BAR_MIN_US: Micros = 150 * MS
 # If the screen is too low, these lanes go in this order, first those whose measure has no effect.
 _MINOR_LANES = {"slow": m.SLOW, "suspected": m.SUSPICIONS, "candidate": m.TERM, _OLD_LEADER: m.TWO_LEADERS}
 _ROWS_BESIDE_LANES = 3  # two headings and the axis
+_CLOSE_SHARE = 0.15  # of the chart; a shorter bar has no room for a label
 # Slow responses alternate with fast ones. Shorter breaks are drawn as part of the bar, but do not count.
 _SLOW_BREAK_MAX_US: Micros = 300 * MS
 # Only leaders and outages get solid bars, because the other lanes share their colors with some terms.
@@ -86,7 +87,8 @@ def draw_chart(answer: Answer, width: int, height: int | None = None, *, is_fill
             heading = [(answer.premise, "dim")]
         rows.append([(title.ljust(_LABEL_WIDTH), "title"), *heading])
         for name in names:
-            cells = _draw_lane(lanes[name], answer, cell_count) if lanes[name].bars else [("none", "dim")]
+            nothing = "no one new" if name == "suspected" and seen.suspicions else "none"
+            cells = _draw_lane(lanes[name], answer, cell_count) if lanes[name].bars else [(nothing, "dim")]
             rows.append([(f"  {name}".ljust(_LABEL_WIDTH), "dim"), *cells])
         rows.append(_draw_axis(answer, cell_count) if is_changed else [])
     if is_filled:
@@ -133,10 +135,11 @@ def _list_lanes(seen: Observation, answer: Answer) -> dict[str, _Lane]:
 
     slow_groups = _group_overlapping(clip(seen.slow), _SLOW_BREAK_MAX_US)
     slow = [Period(group[0].start_us, group[-1].end_us) for group in slow_groups]
+    new_suspicions = [period for period in clip(seen.suspicions) if period.start_us >= answer.start_us]
     votes = clip(seen.candidates)
     campaigns = _group_overlapping(votes + clip(seen.pre_candidates))
     return {
-        "also": _Lane(_build_other_fault_bars(clip(seen.other_faults))),
+        "also": _Lane(_build_other_fault_bars(clip(seen.other_faults), answer)),
         "leader": _Lane([_build_leader_bar(period) for period in clip(seen.leaders)]),
         _OLD_LEADER: _Lane([_build_leader_bar(period) for period in clip(seen.stale_leaders)]),
         "candidate": _Lane([_build_candidate_bar(group, votes) for group in campaigns]),
@@ -144,21 +147,33 @@ def _list_lanes(seen: Observation, answer: Answer) -> dict[str, _Lane]:
             _build_plain_bars(clip(seen.client_outages), "bad", _SOLID), total(m.OUTAGE, seen.client_outages)
         ),
         "slow": _Lane(_build_plain_bars(slow, "warn"), total(m.SLOW, slow)),
-        "suspected": _Lane([_build_suspicion_bar(group) for group in _group_overlapping(clip(seen.suspicions))]),
+        "suspected": _Lane([_build_suspicion_bar(group) for group in _group_overlapping(new_suspicions)]),
         "rumor": _Lane(_build_plain_bars(clip(seen.rumor), "accent"), total(m.RUMOR, seen.rumor)),
     }
 
 
-def _build_other_fault_bars(faults: list[Period]) -> list[_Bar]:
-    """Give each fault a bar from its start. A fault that begins later covers an earlier one, and is marked `+`."""
-    bars = []
-    for position, fault in enumerate(faults):
-        end_us = max(each.end_us for each in faults[: position + 1])
-        if position + 1 < len(faults):
-            end_us = min(end_us, faults[position + 1].start_us)
-        overlaps = any(each.end_us > fault.start_us for each in faults[:position])
-        prefix = "+ " if overlaps else ""
-        bars.append(_Bar(fault.start_us, end_us, (prefix + fault.text, prefix + fault.text.split()[0]), "accent"))
+def _build_other_fault_bars(faults: list[Period], answer: Answer) -> list[_Bar]:
+    """Give faults that begin close together one bar. A later bar covers an earlier one, and is then marked `+`."""
+    close_us = _CLOSE_SHARE * (answer.end_us - answer.start_us)
+    groups: list[list[Period]] = []
+    for fault in faults:
+        if not groups or fault.start_us - max(groups[-1][0].start_us, answer.start_us) > close_us:
+            groups.append([])
+        groups[-1].append(fault)
+
+    bars: list[_Bar] = []
+    for group in groups:
+        start_us = group[0].start_us
+        end_us = max(fault.end_us for fault in group)
+        prefix = ""
+        if bars and bars[-1].end_us > start_us:
+            end_us = max(end_us, bars[-1].end_us)
+            bars[-1] = bars[-1]._replace(end_us=start_us)
+            prefix = "+ "
+        texts = ", ".join(fault.text for fault in group)
+        verbs = ", ".join(fault.text.split()[0] for fault in group)
+        labels = tuple(prefix + label for label in (texts, verbs, format_count(len(group), "fault")))
+        bars.append(_Bar(start_us, end_us, labels, "accent"))
     return bars
 
 

@@ -15,7 +15,7 @@ from cluster.sim.branch import Branch
 from cluster.telemetry.events import FaultBegan, FaultEnded
 
 _STEPS_PER_SEARCH = 1_000
-_NOUNS = {"pause": "pause", "crash": "crash", "cut": "partition", "isolate": "isolation", "wipe": "wipe"}
+EVENT_NOUNS = {"pause": "pause", "crash": "crash", "cut": "partition", "isolate": "isolation", "wipe": "wipe"}
 
 
 class RunFault(msgspec.Struct, frozen=True, kw_only=True):
@@ -42,7 +42,7 @@ class RunFault(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def noun(self) -> str:
-        return _NOUNS.get(self.kind, f"{display_command(self.kind)} fault")
+        return EVENT_NOUNS.get(self.kind, f"{display_command(self.kind)} fault")
 
 
 def list_faults(trace: RunTrace, nodes: Sequence[NodeId] = ()) -> list[RunFault]:
@@ -105,7 +105,10 @@ def find_fault(branch: Branch, step: int, fault_id: int = 0) -> RunFault | None:
             break
         branch.advance_to(branch.steps_available + _STEPS_PER_SEARCH)
     if fault is None and fault_id:
-        raise UsageError(f"branch {branch.name} has no fault #{fault_id}: 'find fault' lists the faults")
+        hint = "'find fault' lists the faults"
+        if branch.setup.reenactment is not None:
+            hint = "for a live fault outside this simulation, select it on the faults screen, or pass --at-fault"
+        raise UsageError(f"branch {branch.name} has no fault #{fault_id}: {hint}")
     return fault
 
 

@@ -15,7 +15,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.questions.observation import Observation, Period
 from cluster.sim.safeguards import CHECK_BY_SAFEGUARD
 
@@ -107,6 +107,10 @@ def list_failed_checks(seen: Observation, end_us: Micros) -> list[str]:
     """List the checks that have failed by then, except those that only confirm that a safeguard is off."""
     failed = [name for name, at_us in seen.violations.items() if at_us <= end_us]
     return [name for name in failed if name not in CHECK_BY_SAFEGUARD.values()]
+
+
+def list_winners(seen: Observation, end_us: Micros) -> list[NodeId]:
+    return [node for node, at_us in zip(seen.winners, seen.elected_at_us, strict=False) if at_us < end_us]
 
 
 def _total_us(periods: Iterable[Period], end_us: Micros) -> Micros:

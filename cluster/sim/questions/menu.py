@@ -11,13 +11,14 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.branch import Branch
 from cluster.sim.overrides import format_action
-from cluster.sim.questions.faults import find_fault, format_duration
-from cluster.sim.questions.period import outlasts_run
+from cluster.sim.questions.faults import RunFault, find_fault, format_duration, list_planned_faults
+from cluster.sim.questions.period import find_rumor, outlasts_run
 from cluster.sim.questions.question import describe_change, find_startup_us
 
 # By default, these are below the election timeout, within its range, and long enough for a suspicion.
 _SHORT_DURATIONS_US = (100 * MS, 200 * MS, SECOND)
 _LONG_DURATIONS_US = (2 * SECOND, 5 * SECOND, 10 * SECOND, 15 * SECOND, 30 * SECOND)
+_OTHER_FAULTS_MAX = 3  # the menu still fits 24 lines
 
 
 class Choice(NamedTuple):
@@ -56,12 +57,28 @@ def build_menu(branch: Branch, step: int, message_id: int = 0) -> Menu:
             heading += ", until the run ends" if outlasts_run(branch, fault) else f" for {format_duration(length_us)}"
             choices += [offer(ResizeFault(fault.id, duration_us)) for duration_us in _choose_durations(length_us)]
             choices.append(Choice("with another duration …", f"what if fault {fault.id} lasts ", is_incomplete=True))
+        for other in _list_overlapping(branch, fault):
+            choices.append(Choice(f"without fault #{other.id} ({other.text})", f"what if drop fault {other.id}"))
+    if (rumor := find_rumor(branch, step)) is not None:
+        fanout = branch.policy_at(rumor.step).gossip.fanout
+        change = LabCommand(model.Tune((("fanout", "1" if fanout > 1 else "3"),)))
+        choices.append(offer(change, f" instead of {fanout}, for the rumor"))
+        if fault is None:
+            heading = f"A rumor starts at {rumor.at_us / SECOND:.1f} s."
     message = branch.trace.find_message(message_id)
     if message is not None and message.received is not None:
         choices.append(offer(Drop(message_id)))
     choices += [offer(LabCommand(command), remark) for command, remark in _choose_settings(branch.policy_at(step))]
     choices.append(Choice("with another detector setting …", "what if tune ", is_incomplete=True))
     return Menu(heading, tuple(choices))
+
+
+def _list_overlapping(branch: Branch, fault: RunFault) -> list[RunFault]:
+    """List the other faults that are active at some time during a fault."""
+    others = [other for other in list_planned_faults(branch) if other.id != fault.id]
+    overlapping = [other for other in others if other.at_us < fault.end_us and fault.at_us < other.end_us]
+    nearest = sorted(overlapping, key=lambda other: abs(other.at_us - fault.at_us))
+    return nearest[:_OTHER_FAULTS_MAX]
 
 
 def _choose_durations(actual_us: Micros) -> list[Micros]:

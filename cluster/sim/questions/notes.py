@@ -11,9 +11,11 @@ from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Note
 from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.measures import Measure
+from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import Pair, has_unequal_faults, list_chance_differences, list_missing_effects
 from cluster.sim.questions.question import Question
-from cluster.sim.questions.real_run import RealRun
+from cluster.sim.questions.real_run import RealRun, is_moved
+from cluster.telemetry.check_names import display_check
 from cluster.text.durations import format_elapsed
 from cluster.text.phrases import join_words
 
@@ -41,12 +43,20 @@ _NOUNS: Final = {
 
 
 def list_notes(
-    question: Question, pairs: Sequence[Pair], measures: dict[str, Measure], shown: int, real: RealRun
+    question: Question,
+    pairs: Sequence[Pair],
+    measures: dict[str, Measure],
+    shown: int,
+    real: RealRun,
+    shortest: Observation,
 ) -> Iterator[Note]:
-    """Yield the notes, the most important first. The chart draws the pair at the index `shown`."""
+    """Yield the notes, the most important first. The chart draws the pair at `shown`, until `shortest` ends."""
     plan = question.setup.reenactment
     if plan is not None and not plan.is_faithful:
         yield Note(DIFFERS_FROM_LIVE, " ".join(plan.fidelity[:2]), is_warning=True)
+    if is_moved(question):
+        text = "Live, this fault began earlier. To ask about its start, select it on the faults screen."
+        yield Note("fault_moved", text, is_warning=True)
     yield from _compare_with_real_run(pairs, shown, real)
     if names := list_chance_differences(measures, shown):
         text = f"The two lanes' {_list_nouns(names)} differ, but that may be chance."
@@ -55,8 +65,12 @@ def list_notes(
         text = f"These two lanes do not show the effect on the {_list_nouns(names)}."
         yield from (Note("lanes_lack_effect", text, name, is_warning=True) for name in names)
     if unequal := sum(map(has_unequal_faults, pairs)):
-        text = f"In {unequal} of {len(pairs)} pairs, a later fault had no target on one side, such as no leader."
+        text = f"In {unequal} of {len(pairs)} pairs, one side lacks a later fault, because its target was missing."
         yield Note("unequal_faults", text, is_warning=has_unequal_faults(pairs[shown]))
+    if shortest.stop_reason:
+        length = format_elapsed(shortest.end_us - shortest.start_us)
+        yield Note("stops_early", f"Only the first {length} are compared: {shortest.stop_reason}.")
+    yield from _name_failed_checks(pairs, real, shortest.end_us)
     yield from _explain_late_recovery(pairs[shown])
     yield from _describe_conditions(question, pairs[shown], real)
 
@@ -83,27 +97,39 @@ def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> 
             text = f"{subject} had {event}, which was luck: so do {alike} of {len(reruns)} reruns of it."
             yield Note("real_run_was_luck", text, name, is_warning=True)
 
+    winners = m.list_winners(pairs[shown][0], real.end_us)
+    if winners and real.winners and winners[0] != real.winners[0]:
+        where = "Live" if real.is_live else "In this run"
+        yield Note("other_winner", f"{where}, {real.winners[0]} won. Chance picks the winner of each rerun.")
+
     # Another election explains another outage.
     if m.OUTAGE in real.values and not is_outside:
         real_us = real.values[m.OUTAGE]
         lengths_us = [rerun[m.OUTAGE] for rerun in reruns]
         tolerance_us = _OUTAGE_TOLERANCE_US + _OUTAGE_TOLERANCE_SHARE * real_us
-        if not min(lengths_us) - tolerance_us <= real_us <= max(lengths_us) + tolerance_us:
+        is_short = real_us < min(lengths_us) - tolerance_us and m.OUTAGE not in real.unfinished
+        if is_short or real_us > max(lengths_us) + tolerance_us:
             event = f"an outage of {format_elapsed(real_us)}" if real_us else "no outage"
             text = f"{subject} had {event}, unlike every rerun of it."
             yield Note("real_run_outside", text, m.OUTAGE, is_warning=True)
 
 
+def _name_failed_checks(pairs: Sequence[Pair], real: RealRun, end_us: Micros) -> Iterator[Note]:
+    names = {name for pair in pairs for seen in pair for name in m.list_failed_checks(seen, end_us)}
+    if checks := [display_check(name) for name in sorted(names.union(real.failed_checks))]:
+        yield Note("failed_checks", f"Checks that fail: {', '.join(checks)}.", m.VIOLATIONS)
+
+
 def _explain_late_recovery(pair: Pair) -> Iterator[Note]:
     """Say why the chart has an outage long after an election, if the clients were waiting for the old leader."""
-    for seen in pair:
+    for lane, seen in zip(("As it was", "With the change"), pair, strict=True):
         for outage, leader in product(seen.client_outages, seen.leaders):
             is_early = outage.start_us < leader.start_us < outage.end_us - _RECOVERY_MAX_US
             if not is_early or leader.end_us < outage.end_us:
                 continue
             for timeout in seen.timeouts:
                 if timeout.node != leader.node and 0 <= outage.end_us - timeout.start_us < _RECOVERY_MAX_US:
-                    text = f"The outage outlasts the election, because clients keep waiting for {timeout.node}."
+                    text = f"{lane}, the outage outlasts the election: clients keep waiting for {timeout.node}."
                     yield Note("clients_wait", text, m.OUTAGE)
                     return
 
@@ -112,14 +138,16 @@ def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Itera
     if real.end_us < min(seen.end_us for seen in pair):
         subject = "The live run is known" if real.is_live else "This run lasts"
         yield Note("real_run_is_shorter", f"{subject} only up to +{format_elapsed(real.end_us - question.start_us)}.")
+    if question.is_in_force:
+        yield Note("already_in_force", "The run already has this setting.", is_warning=True)
     if question.startup_us:
         text = (
             f"Each crash lasts {format_duration(question.startup_us)} longer, because the live restart took that long."
         )
         yield Note("startup_included", text)
     elif question.fault is not None and question.fault.kind == "crash" and question.changes_duration:
-        yield Note("startup_omitted", "Here a node restarts at once. A real one stays down until it has started.")
+        yield Note("startup_omitted", "A real crash lasts a little longer, until the node has started again.")
     if question.adds_clients:
-        yield Note("clients_added", "This run's clients are mostly idle, so the reruns add a live lab's.")
+        yield Note("clients_added", "This run's clients are mostly idle, so the reruns add steady ones.")
     elif not any(seen.requests for seen in pair):
         yield Note("no_requests", "The clients are stopped, so they cannot notice an outage.", m.OUTAGE)

@@ -69,7 +69,7 @@ class Observation(msgspec.Struct, kw_only=True):
         timeouts: The moments at which a request to `node` timed out.
         rumor: The time until the first rumor had reached every running node. It can begin before `start_us`.
         suspicions: One period for each observer of the suspected `node`. It can begin before `start_us`.
-        elected_at_us: The times at which a node won an election.
+        elected_at_us, winners: When an election was won, and by which node.
         violations: The time at which each check failed.
     """
 
@@ -92,6 +92,7 @@ class Observation(msgspec.Struct, kw_only=True):
     rumor: list[Period] = []
     suspicions: list[Period] = []
     elected_at_us: list[Micros] = []
+    winners: list[NodeId] = []
     violations: dict[str, Micros] = {}
 
 
@@ -136,9 +137,12 @@ class Observer:
                 self._stop(self._sampled_us, RUN_ENDS)
             elif seen.steps == _STEPS_MAX:
                 self._stop(world.now, f"a rerun reaches its limit of {_STEPS_MAX:,} steps")
-            # The state lasts until the next step.
-            until_us = min(world.callback_queue[0][0], seen.end_us)
-            if until_us >= self._sampled_us + _SAMPLE_INTERVAL_US and world.now < seen.end_us:
+            # The state lasts until the next step. Samples have fixed times, so that an idle step changes no bar.
+            next_us = world.callback_queue[0][0]
+            until_us = next_us - (next_us - seen.start_us) % _SAMPLE_INTERVAL_US
+            if next_us >= seen.end_us:
+                until_us = seen.end_us
+            if until_us > self._sampled_us and world.now < seen.end_us:
                 self._sample(until_us)
         self._record_progress(seen.end_us)
         self._record_service()
@@ -174,6 +178,7 @@ class Observer:
                 seen.first_term = max(seen.first_term, event.term)
             elif event.role == Role.LEADER:
                 seen.elected_at_us.append(event.at_us)
+                seen.winners.append(event.node)
         elif isinstance(event, SuspicionChanged):
             self._end_suspicion(event.node, event.subject, event.at_us)
             if event.is_suspected:

@@ -13,6 +13,7 @@ from cluster.core.types import MS, Micros
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.observation import Observation
+from cluster.sim.questions.real_run import RealRun
 
 Pair = tuple[Observation, Observation]  # without and with the change
 
@@ -20,20 +21,25 @@ _DRAWN: Final = (m.ELECTIONS, m.OUTAGE, m.SUSPICIONS, m.SLOW, m.RUMOR)  # the mo
 # Two bars look alike unless one is half as long again, and longer by a few cells of a chart of a few seconds.
 _VISIBLE_FACTOR: Final = 1.5
 _VISIBLE_MIN_US: Final[Micros] = 100 * MS
+_OTHER_WINNER_DISTANCE: Final = 0.3  # another name in a lane distracts as much as a figure that is a third off
 
 
-def choose_pair(pairs: Sequence[Pair], measures: dict[str, Measure], real: dict[str, int]) -> int:
+def choose_pair(pairs: Sequence[Pair], measures: dict[str, Measure], real: RealRun) -> int:
     """Return the index of the pair to draw."""
 
-    def rank(index: int) -> tuple[int, int, bool, bool, bool, float]:
-        is_unlike_real = bool(measures[m.ELECTIONS].original[index]) != bool(real[m.ELECTIONS])
+    def rank(index: int) -> tuple[int, int, bool, bool, float]:
+        before, after = (m.list_winners(seen, real.end_us) for seen in pairs[index])
+        distance = _measure_distance(measures, index)
+        if before != real.winners:
+            distance += _OTHER_WINNER_DISTANCE
+        if before != after and not measures[m.ELECTIONS].is_effect:
+            distance += _OTHER_WINNER_DISTANCE
         return (
             len(list_missing_effects(measures, index)),
             len(list_chance_differences(measures, index)),
             has_unequal_faults(pairs[index]),
-            is_unlike_real,
-            _has_other_winners(pairs[index]) and not measures[m.ELECTIONS].is_effect,
-            _measure_distance(measures, index),
+            bool(before) != bool(real.values[m.ELECTIONS]),
+            distance,
         )
 
     return min(range(len(pairs)), key=rank)
@@ -72,22 +78,20 @@ def has_unequal_faults(pair: Pair) -> bool:
     return len(before) != len(after)
 
 
-def _has_other_winners(pair: Pair) -> bool:
-    before, after = ([(period.node, period.term) for period in seen.leaders] for seen in pair)
-    return before != after
-
-
 def _measure_distance(measures: dict[str, Measure], index: int) -> float:
     """Sum how far a pair is from the ideal: at the medians, and equal wherever there is no effect."""
     distance = 0.0
     for name, measure in measures.items():
-        both = measure.original + measure.changed
-        if name == m.NO_PROGRESS or max(both) == min(both):
+        if name == m.NO_PROGRESS:
             continue
         before = measure.original[index]
         after = measure.changed[index]
-        offset = abs(before - m.median(measure.original)) + abs(after - m.median(measure.changed))
+        distance += _measure_share(name, before, m.median(measure.original))
+        distance += _measure_share(name, after, m.median(measure.changed))
         if not measure.is_effect:
-            offset += 2 * abs(after - before)  # a difference by chance misleads more than an untypical value
-        distance += offset / (max(both) - min(both))
+            distance += _measure_share(name, after, before)
     return distance
+
+
+def _measure_share(name: str, value: int, ideal: int) -> float:
+    return abs(value - ideal) / max(ideal, _VISIBLE_MIN_US if m.is_time(name) else 1)

@@ -10,10 +10,13 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from cluster.causes.gossip.rumours import matching_rumours
+from cluster.commands import model
+from cluster.commands.script import parse_script
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND, Micros
 from cluster.sim.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_planned_faults
+from cluster.telemetry.script.schedule import executed_command
 
 # After a fault, this many election timeouts are enough for an election with split votes.
 _SETTLE_TIMEOUTS: Final = 4
@@ -52,6 +55,18 @@ def list_rumors(branch: Branch) -> list[Rumor]:
     """List the rumors that have started in the steps simulated so far."""
     starts = [turn for turn in branch.trace.turns if not turn.sender and matching_rumours(turn, "")]
     return [Rumor(turn.step, branch.at_us(turn.step)) for turn in starts]
+
+
+def find_rumor(branch: Branch, step: int) -> Rumor | None:
+    """Return the newest rumor at `step`, which may have just been typed, or else the run's first one."""
+    commands = [executed_command(command) for _, command in parse_script("\n".join(branch.setup.script))]
+    if not list_rumors(branch) and any(isinstance(command, model.Rumour) for command in commands):
+        branch.finish()
+    rumors = list_rumors(branch)
+    started = [rumor for rumor in rumors if rumor.step <= step + 1]
+    if started:
+        return started[-1]
+    return rumors[0] if rumors else None
 
 
 def outlasts_run(branch: Branch, fault: RunFault) -> bool:

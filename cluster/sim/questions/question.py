@@ -28,8 +28,8 @@ from cluster.sim.overrides import (
     format_override,
     parse_override,
 )
-from cluster.sim.questions.faults import RunFault, find_fault, format_duration
-from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_settled_time, list_rumors
+from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, format_duration, list_faults
+from cluster.sim.questions.period import estimate_timing, extend_period, find_rumor, find_settled_time
 from cluster.sim.setup import Setup
 from cluster.telemetry.script.schedule import executed_command
 from cluster.text.phrases import join_words
@@ -57,6 +57,7 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
         premise: The change in words, such as "without pre-vote".
         change: The override that only the changed side has.
         changes_duration: Whether that override gives the fault another duration.
+        is_in_force: Whether it is a setting that the run already has.
         earlier: The overrides up to `fork_step`.
         later: The other overrides, rewritten to apply to any rerun.
         adds_clients: Whether the reruns get the clients of a live lab, because the run's own send too little.
@@ -71,6 +72,7 @@ class Question(msgspec.Struct, frozen=True, kw_only=True):
     premise: str
     change: str
     changes_duration: bool
+    is_in_force: bool
     fault: RunFault | None
     fork_step: int
     fork_us: Micros
@@ -124,7 +126,7 @@ def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) ->
         differs_from_us += min(fault.duration_us, change.duration_us)
         end_us = max(end_us, subject.at_us + change.duration_us + timing.settle_us)
     end_us, is_complete = extend_period(branch, subject.step, end_us, timing)
-    stop_reason = "" if is_complete else "more faults follow"
+    stop_reason = "" if is_complete else "the faults go on"
 
     fork_step = _choose_fork_step(branch, subject)
     later, lost_at_us = _carry_over(branch, fork_step)
@@ -136,6 +138,7 @@ def build_question(branch: Branch, step: int, change: Change, seeds: int = 0) ->
         premise=premise,
         change=format_override(Override(fork_step + 1, change)),
         changes_duration=isinstance(change, ResizeFault),
+        is_in_force=isinstance(change, LabCommand) and after == before,
         fault=fault,
         fork_step=fork_step,
         fork_us=branch.at_us(fork_step),
@@ -173,7 +176,7 @@ def _find_subject(branch: Branch, step: int, change: Change) -> _Subject:
         return _Subject(delivery_step, branch.at_us(delivery_step), is_message=True)
     if isinstance(change, LabCommand):
         fault = find_fault(branch, step)
-        rumor = _find_rumor(branch, step)
+        rumor = find_rumor(branch, step)
         policy = branch.policy_at(step)
         changes_gossip = _apply_setting(policy, change).gossip != policy.gossip
         if rumor is not None and (fault is None or changes_gossip):
@@ -185,13 +188,6 @@ def _find_subject(branch: Branch, step: int, change: Change) -> _Subject:
     if isinstance(change, ResizeFault) and fault.kind == "wipe":
         raise UsageError(f"fault #{fault.id} ({fault.text}) has no duration: try 'what if drop fault'")
     return _Subject(fault.step, fault.at_us, fault)
-
-
-def _find_rumor(branch: Branch, step: int) -> Rumor | None:
-    """Return the newest rumor at `step`, which may have just been typed, or else the first that is known."""
-    rumors = list_rumors(branch)
-    started = [rumor for rumor in rumors if rumor.step <= step + 1]
-    return next(iter([*reversed(started), *rumors]), None)
 
 
 def _apply_setting(policy: Policy, change: Change) -> Policy:
@@ -295,7 +291,10 @@ def describe_change(branch: Branch, change: Change, fault: RunFault | None) -> s
         return f"with {message.sent.sender}'s {message.sent.kind} to {message.sent.receiver} {fate}"
     assert fault is not None, "the change is to a fault"
     if isinstance(change, DropFault):
-        return f"without the {fault.noun}"
+        has_twin = sum(other.kind == fault.kind for other in list_faults(branch.trace)) > 1
+        return f"without fault #{fault.id} ({fault.text})" if has_twin else f"without the {fault.noun}"
+    if fault.kind not in EVENT_NOUNS:  # "a disk fault of 100 ms" would read as the disk's delay
+        return f"with the {fault.noun} lasting {format_duration(change.duration_us)}"
     article = "an" if fault.noun[0] in "aeiou" else "a"
     return f"with {article} {fault.noun} of {format_duration(change.duration_us)}"
 

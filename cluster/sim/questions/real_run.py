@@ -2,51 +2,80 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
-from cluster.core.types import Micros
+from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.observation import Observation, Period, clip_periods
 from cluster.sim.questions.question import Question
 from cluster.sim.reenactment.plan import LiveOutcome
 
+# A lab reports a gap only when it can tell an outage from slowness, which takes up to this long.
+_REPORT_DELAY_US: Final[Micros] = 1_600 * MS
+
 
 class RealRun(NamedTuple):
-    """The measures that are known, up to `end_us`. Those in `unfinished` are lower bounds."""
+    """The measures that are known, up to `end_us`. Those in `unfinished` are lower bounds.
+
+    Attributes:
+        winners: The nodes that won its elections.
+        failed_checks: The names of the checks that failed in it.
+    """
 
     values: dict[str, int]
     unfinished: tuple[str, ...]
     end_us: Micros
     is_live: bool
+    winners: list[NodeId]
+    failed_checks: list[str]
 
 
 def find_real_run(question: Question, actual: Observation, end_us: Micros) -> RealRun:
     """Measure the real run up to `end_us`, or as far as it is known. `actual` is the debugged run."""
     plan = question.setup.reenactment
-    # A branch of a re-enactment has left the live run behind.
-    live = None if plan is None or question.setup.overrides else plan.live
+    live = None if plan is None else plan.live
+    # A branch has left the live run behind, and so has a fault that the simulation began later than the live run did.
+    if question.setup.overrides or is_moved(question):
+        live = None
     if plan is not None and live is not None and plan.steered_until_us > question.start_us:
         seen = _observe_live_run(live, question.start_us, min(end_us, plan.steered_until_us))
         unknown = [m.TWO_LEADERS, m.VIOLATIONS]
-        has_clients = live.outages is not None
+        is_too_early = seen.end_us < min(end_us, question.start_us + _REPORT_DELAY_US) and not seen.client_outages
+        knows_outages = live.outages is not None and not is_too_early
     else:
         seen = actual
         unknown = []
-        has_clients = not question.adds_clients  # the reruns' clients would have seen something else
-    if not has_clients:
+        knows_outages = not question.adds_clients  # the reruns' clients would have seen something else
+    if not knows_outages:
         unknown += [m.OUTAGE, m.SLOW]
 
     end_us = min(end_us, seen.end_us)
     values = {name: value for name, value in m.measure(seen, end_us).items() if name not in (*unknown, m.NO_PROGRESS)}
     unfinished = tuple(name for name in values if m.is_unfinished(seen, name, end_us))
-    return RealRun(values, unfinished, end_us, is_live=seen is not actual)
+    return RealRun(
+        values=values,
+        unfinished=unfinished,
+        end_us=end_us,
+        is_live=seen is not actual,
+        winners=m.list_winners(seen, end_us),
+        failed_checks=m.list_failed_checks(seen, end_us),
+    )
+
+
+def is_moved(question: Question) -> bool:
+    """Return whether the question is about a live fault that had begun before the simulation starts."""
+    plan = question.setup.reenactment
+    if plan is None or plan.live is None or question.fault is None:
+        return False
+    return question.fault.id in plan.live.older_faults
 
 
 def _observe_live_run(live: LiveOutcome, start_us: Micros, end_us: Micros) -> Observation:
     return Observation(
         start_us=start_us,
         end_us=end_us,
-        elected_at_us=[at_us for at_us in live.elected_at_us if at_us >= start_us],
+        elected_at_us=[at_us for at_us, _ in live.elections if at_us >= start_us],
+        winners=[node for at_us, node in live.elections if at_us >= start_us],
         candidates=[Period(at_us, end_us, term=term) for at_us, term in live.terms],
         suspicions=[Period(at_us, end_us) for at_us in live.suspected_at_us],
         client_outages=clip_periods(live.outages or (), start_us, end_us),

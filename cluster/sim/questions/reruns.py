@@ -54,11 +54,11 @@ def answer_question(
     measures = compare_sides(original, changed, shortest.end_us)
     real = find_real_run(question, actual, shortest.end_us)
     pairs = list(zip(original, changed, strict=True))
-    shown = choose_pair(pairs, measures, real.values)
+    shown = choose_pair(pairs, measures, real)
     shared = _list_shared_overrides(question, shown)
     return Answer(
-        sentence=build_sentence(question.premise, measures, shown, changed, real=real.values, shortest=shortest),
-        notes=tuple(list_notes(question, pairs, measures, shown, real)),
+        sentence=build_sentence(question.premise, measures, shown, pairs, real=real.values, shortest=shortest),
+        notes=tuple(list_notes(question, pairs, measures, shown, real, shortest)),
         premise=question.premise,
         fault=question.fault.text if question.fault else "",
         startup_us=question.startup_us,

@@ -10,10 +10,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.sim.questions import measures as m
-from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.measures import Measure, count_runs, median
 from cluster.sim.questions.observation import Observation
-from cluster.sim.questions.pair import shows_effect
+from cluster.sim.questions.pair import Pair, shows_effect
 from cluster.telemetry.check_names import display_check
 from cluster.text.durations import format_elapsed
 
@@ -33,19 +32,21 @@ def build_sentence(
     premise: str,
     measures: dict[str, Measure],
     shown: int,
-    changed: Sequence[Observation],
+    pairs: Sequence[Pair],
     *,
     real: dict[str, int],
     shortest: Observation,
 ) -> str:
     """Build the sentence. The chart draws the pair at `shown`, and the comparison stops at the end of `shortest`."""
     opening = premise[0].upper() + premise[1:]
-    if shortest.stop_reason:
-        opening += f", in the first {format_duration(shortest.end_us - shortest.start_us)} ({shortest.stop_reason})"
+    changed = [seen for _, seen in pairs]
     effects = m.list_effects(measures)
     elections = _describe_elections(measures[m.ELECTIONS], changed, has_real_election=real[m.ELECTIONS] > 0)
     if not effects:
-        return f"{opening}, {_describe_sameness(measures)}: {_describe_unchanged_subject(measures, shown, elections)}."
+        sameness = _describe_sameness(measures, pairs)
+        if shortest.stop_reason:
+            sameness += f" in the first {format_elapsed(shortest.end_us - shortest.start_us)}"
+        return f"{opening}, {sameness}: {_describe_unchanged_subject(measures, shown, elections)}."
 
     names = [name for name in _ORDER if name in effects]
     has_elections = any(measures[m.ELECTIONS].original + measures[m.ELECTIONS].changed)
@@ -65,7 +66,7 @@ def build_sentence(
             clauses.append(_describe_violations(measures[name], checks))
         else:
             clauses.append(_describe_effect(name, measures[name], shown))
-    has_both = m.ELECTIONS in effects and names[:2] == [m.ELECTIONS, m.OUTAGE]
+    has_both = names[:2] == [m.ELECTIONS, m.OUTAGE] and (m.ELECTIONS in effects or not has_elections)
     if has_both and not any(measures[m.ELECTIONS].changed + measures[m.OUTAGE].changed):
         clauses[:2] = [f"{elections} and no outage"]
     *first, last = clauses
@@ -74,11 +75,13 @@ def build_sentence(
     return ", ".join([opening, *first, last]) + "."
 
 
-def _describe_sameness(measures: dict[str, Measure]) -> str:
-    shown = [measure for name, measure in measures.items() if name != m.NO_PROGRESS]
-    if all(measure.original == measure.changed for measure in shown):
-        return "nothing changes"
-    return "nothing clearly changes"
+def _describe_sameness(measures: dict[str, Measure], pairs: Sequence[Pair]) -> str:
+    if any(measure.original != measure.changed for name, measure in measures.items() if name != m.NO_PROGRESS):
+        return "nothing clearly changes"
+    # The table counts suspicions, but the chart also shows how long they last.
+    if any(before.suspicions != after.suspicions for before, after in pairs):
+        return "no figure in the table changes"
+    return "nothing changes"
 
 
 def _describe_unchanged_subject(measures: dict[str, Measure], shown: int, elections: str) -> str:

@@ -49,8 +49,8 @@ def _is_listed(name: str, answer: Answer) -> bool:
         return False
     if name == m.VIOLATIONS:
         return any((*measure.original, *measure.changed, answer.real.get(name)))
-    if name == m.SLOW and (answer.unchanged.slow or answer.changed.slow):
-        return True  # the chart has it
+    if name == m.SLOW and (answer.unchanged.slow or answer.changed.slow or answer.real.get(name)):
+        return True  # the chart has it, or the faults screen
     return name in (m.ELECTIONS, m.OUTAGE, m.SUSPICIONS, m.RUMOR) or name in m.list_effects(answer.measures)
 
 
@@ -71,6 +71,8 @@ def _list_cells(name: str, answer: Answer) -> list[str]:
     else:
         happened = _UNKNOWN if real is None else ("yes" if real else "no")
         cells = [happened, _draw_dots(measure.original), _draw_dots(measure.changed)]
+    if real == 0 and answer.real_end_us < answer.end_us:
+        cells[0] = "not yet"
     return [f"  {label}", *cells, _judge(measure, cells[1], cells[2])]
 
 

@@ -95,12 +95,14 @@ class LiveOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """What happened live, which an answer to "what if" shows beside its reruns. It does not steer anything.
 
     Attributes:
+        older_faults: The numbers of the faults that had begun before the simulation does. They begin again in it.
         terms: Each time at which the highest term rose, with that term.
         suspected_at_us: The times at which a node began to suspect another.
         outages, slow_periods: Each is a start and an end. `outages` is None if the run has no record of its clients.
     """
 
-    elected_at_us: list[Micros]
+    older_faults: list[int]
+    elections: list[tuple[Micros, NodeId]]
     terms: list[tuple[Micros, int]]
     suspected_at_us: list[Micros]
     outages: list[tuple[Micros, Micros]] | None

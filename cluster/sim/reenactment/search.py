@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.check.outages import Service
+from cluster.commands import model
 from cluster.commands.script import LINE_TIME_MAX_US
 from cluster.commands.settings import bugs_in
 from cluster.core.errors import UsageError
@@ -21,10 +22,10 @@ from cluster.sim.reenactment.live_commands import LiveCommand, list_commands
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.plan import GossipCues, LineOrigin, LiveOutcome, Reenactment
 from cluster.sim.reenactment.start import find_policy, find_start_state, list_window_commands
-from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_windows
+from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_active_faults, list_windows
 from cluster.sim.schedule import format_timed_command
 from cluster.sim.setup import Setup, check_setup
-from cluster.telemetry.events import Event, FaultBegan, LabOpened, RoleReported, SuspicionChanged
+from cluster.telemetry.events import Event, FaultBegan, LabOpened, RoleReported, RumourLearned, SuspicionChanged
 from cluster.telemetry.history_line import HistoryLine
 
 # Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
@@ -59,7 +60,7 @@ def reenact(
 
     Args:
         events: The lab's events, as `LiveRun` takes them.
-        fault_id: The fault's number, or 0 for the latest fault.
+        fault_id: The fault's number, or 0 for the latest fault. In a run without faults, 0 is the latest rumor.
         load_trace: Returns the messages between two host times, or None if they were not traced.
     """
     lab = events[0]
@@ -72,7 +73,11 @@ def reenact(
     if run.end_us > LINE_TIME_MAX_US:
         raise UsageError("this lab has run for more than a day, which is the limit of a script")
     commands = list_commands(run, includes_startup=True)
-    fault = next(each for each in commands if each.fault_id == began.id)
+    if isinstance(began, FaultBegan):
+        fault = next(each for each in commands if each.fault_id == began.id)
+    else:
+        rumor = [each for each in commands if isinstance(each.command, model.Rumour)][-1]
+        fault = replace(rumor, until_us=rumor.at_us)
 
     trials = _run_trials(run, commands, fault, load_trace, on_progress)
     best = max(trials, key=lambda trial: trial.matches_until_us)
@@ -80,8 +85,11 @@ def reenact(
     return replace(best.setup, reenactment=replace(best.plan, is_faithful=best.difference is None, fidelity=fidelity))
 
 
-def _choose_fault(events: Sequence[Event | HistoryLine], fault_id: int) -> FaultBegan:
+def _choose_fault(events: Sequence[Event | HistoryLine], fault_id: int) -> FaultBegan | RumourLearned:
     faults = {event.id: event for event in events if isinstance(event, FaultBegan) and event.kind != "every"}
+    rumors = [event for event in events if isinstance(event, RumourLearned) and event.node == event.origin]
+    if rumors and not (faults or fault_id):
+        return rumors[-1]
     if not faults:
         raise UsageError("this run has no fault to ask about")
     if fault_id and fault_id not in faults:
@@ -160,7 +168,7 @@ def _build_setup(
         steered_until_us=window.known_us,
         end_us=window.end_us,
         has_lab_clients=True,
-        live=_find_live_outcome(run, window),
+        live=_find_live_outcome(run, commands, window),
         start=start,
         origins=tuple(origins),
         elections=find_election_cues(run, window, start.policy.raft, timeouts),
@@ -183,11 +191,13 @@ def _build_setup(
     return setup
 
 
-def _find_live_outcome(run: LiveRun, window: Window) -> LiveOutcome:
+def _find_live_outcome(run: LiveRun, commands: Sequence[LiveCommand], window: Window) -> LiveOutcome:
+    elections = [each for each in run.elections if window.warm_us < each.at_us <= window.known_us]
     suspicions = run.find(SuspicionChanged, window.warm_us, window.known_us)
     service = run.find_service(window.warm_us, window.known_us)
     return LiveOutcome(
-        elected_at_us=[each.at_us for each in run.elections if window.warm_us < each.at_us <= window.known_us],
+        older_faults=[each.fault_id for each in list_active_faults(commands, window.warm_us)],
+        elections=[(each.at_us, each.node) for each in elections],
         terms=_list_terms(run, window),
         suspected_at_us=[each.at_us for each in suspicions if each.is_suspected],
         outages=None if service is None else _list_outages(service, window.known_us),

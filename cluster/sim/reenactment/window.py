@@ -50,12 +50,13 @@ def estimate_quick_duration_us(policy: Policy, nodes: int) -> Micros:
 
 def list_windows(run: LiveRun, commands: Sequence[LiveCommand], fault: LiveCommand, policy: Policy) -> list[Window]:
     """List the windows around a fault, best first. Raise `UsageError` if there is none."""
+    subject = f"fault #{fault.fault_id}" if fault.fault_id else "the rumor"
     resets_us = [each.at_us for each in commands if isinstance(each.command, model.Reset)]
     born_us = max((at_us for at_us in resets_us if at_us < fault.at_us), default=-1)
     died_us = min((at_us for at_us in resets_us if at_us > fault.at_us), default=run.end_us)
     elections_us = [each.at_us for each in run.elections if born_us < each.at_us < fault.at_us]
     if not elections_us:
-        raise UsageError(f"fault #{fault.fault_id} began before the cluster had a leader; choose a later fault")
+        raise UsageError(f"{subject} began before the cluster had a leader; choose a later fault")
 
     quick_us = estimate_quick_duration_us(policy, len(run.lab.nodes))
     longest_us = quick_us * _STEPS_MAX // _QUICK_STEPS
@@ -81,7 +82,7 @@ def list_windows(run: LiveRun, commands: Sequence[LiveCommand], fault: LiveComma
         return quick
     if fault.at_us - windows[-1].start_us > longest_us // 2:
         raise UsageError(
-            f"the cluster was never calm in the {longest_us // 2 // SECOND} s before fault #{fault.fault_id}: "
+            f"the cluster was never calm in the {longest_us // 2 // SECOND} s before {subject}: "
             "heal it, wait a moment, and repeat the fault"
         )
     return windows[-1:]

@@ -6,10 +6,19 @@ from cluster.core.types import MS, SECOND
 from cluster.sim.questions import measures
 from cluster.sim.questions.observation import Observation, Period
 from cluster.sim.questions.pair import choose_pair, list_chance_differences
+from cluster.sim.questions.real_run import RealRun
 from cluster.sim.questions.sentence import build_sentence
 
 END_US = 5 * SECOND
 RERUNS = 20  # enough for an effect that only some of the reruns show
+
+
+def pair_up(changed):
+    return [(seen, seen) for seen in changed]
+
+
+def build_real_run(winners):
+    return RealRun({measures.ELECTIONS: len(winners)}, (), END_US, is_live=False, winners=winners, failed_checks=[])
 
 
 def build_reruns(elected_count):
@@ -32,7 +41,7 @@ def test_reruns_with_an_election_are_counted_unless_each_side_is_unanimous(befor
     changed = build_reruns(after)
     compared = measures.compare_sides(original, changed, END_US)
     sentence = build_sentence(
-        "with the change", compared, 0, changed, real={measures.ELECTIONS: 0}, shortest=changed[0]
+        "with the change", compared, 0, pair_up(changed), real={measures.ELECTIONS: 0}, shortest=changed[0]
     )
     assert sentence == f"With the change, {clause}."
 
@@ -54,7 +63,13 @@ def test_period_counts_only_up_to_the_end_of_the_comparison(start_s, end_s, coun
 
 def build_rerun(outage_ms, *, has_election=False):
     outages = [Period(0, outage_ms * MS)] if outage_ms else []
-    return Observation(start_us=0, end_us=END_US, client_outages=outages, elected_at_us=[SECOND] * has_election)
+    return Observation(
+        start_us=0,
+        end_us=END_US,
+        client_outages=outages,
+        elected_at_us=[SECOND] * has_election,
+        winners=["n1"] * has_election,
+    )
 
 
 def compare_outages(before_ms, after_ms):
@@ -66,16 +81,18 @@ def compare_outages(before_ms, after_ms):
 @pytest.mark.parametrize(
     ("before_ms", "after_ms", "clause"),
     [
-        (200, 0, "there is no outage"),
-        (0, 200, "there is an outage of 200 ms"),
-        (1_090, 150, "the outage lasts 150 ms instead of 1.0 s"),
-        (5_000, 150, "the outage lasts 150 ms instead of at least 5.0 s"),
+        (200, 0, " and no outage"),
+        (0, 200, ", and there is an outage of 200 ms"),
+        (1_090, 150, ", and the outage lasts 150 ms instead of 1.0 s"),
+        (5_000, 150, ", and the outage lasts 150 ms instead of at least 5.0 s"),
     ],
 )
 def test_outage_is_worded_with_the_figures_of_the_lanes(before_ms, after_ms, clause):
     changed, compared = compare_outages([before_ms] * 5, [after_ms] * 5)
-    sentence = build_sentence("with it", compared, 0, changed, real={measures.ELECTIONS: 0}, shortest=changed[0])
-    assert sentence == f"With it, there is still no election, and {clause}."
+    sentence = build_sentence(
+        "with it", compared, 0, pair_up(changed), real={measures.ELECTIONS: 0}, shortest=changed[0]
+    )
+    assert sentence == f"With it, there is still no election{clause}."
 
 
 @pytest.mark.parametrize(
@@ -92,11 +109,20 @@ def test_lanes_do_not_differ_where_the_table_has_no_effect():
     pairs = [(build_rerun(0, has_election=first), build_rerun(0, has_election=second)) for first, second in elections]
     compared = measures.compare_sides(*zip(*pairs, strict=True), END_US)
     assert list_chance_differences(compared, 0) == [measures.ELECTIONS]
-    assert choose_pair(pairs, compared, {measures.ELECTIONS: 1}) == 2
-    assert choose_pair(pairs, compared, {measures.ELECTIONS: 0}) == 3
+    assert choose_pair(pairs, compared, build_real_run(["n1"])) == 2
+    assert choose_pair(pairs, compared, build_real_run([])) == 3
 
 
 def test_rare_short_outage_is_worded_by_its_longest():
     changed, compared = compare_outages([1_000] * 5, [0, 0, 0, 0, 102])
-    sentence = build_sentence("with it", compared, 0, changed, real={measures.ELECTIONS: 0}, shortest=changed[0])
+    sentence = build_sentence(
+        "with it", compared, 0, pair_up(changed), real={measures.ELECTIONS: 0}, shortest=changed[0]
+    )
     assert sentence.endswith("the outage lasts at most 102 ms instead of 1.0 s.")
+
+
+def test_lane_is_typical_of_its_side_even_if_the_other_side_is_far_longer():
+    before = [build_rerun(4_500 + 10 * index) for index in range(5)]
+    after = [build_rerun(each) for each in (150, 180, 326, 170, 190)]
+    compared = measures.compare_sides(before, after, END_US)
+    assert choose_pair(list(zip(before, after, strict=True)), compared, build_real_run([])) == 1

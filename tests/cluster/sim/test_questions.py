@@ -251,13 +251,50 @@ def test_outage_after_the_election_is_explained_only_if_the_clients_wait() -> No
         assert (min(answer.measures[measures.OUTAGE].original) > 900 * MS) == is_explained
 
 
-def reenact_script(*script: str, edit=lambda event: event) -> Debugger:
+def reenact_script(*script: str, edit=lambda event: event, until_us=10**9, fault_id=1) -> Debugger:
     """Open a re-enactment of a simulated run, whose events stand in for those of a live lab."""
     events = []
     run(replace(QUIET, script=script), events.append)
     events[0] = replace(events[0], profile="demo")
     used = [edit(event) for event in events if isinstance(event, (*USED_EVENTS, HistoryLine))]
-    return Debugger(reenact(used, fault_id=1), lambda name, data: None)
+    known = [event for event in used if event.at_us <= until_us]
+    return Debugger(reenact(known, fault_id=fault_id), lambda name, data: None)
+
+
+@pytest.mark.exhaustive
+def test_outage_that_the_lab_may_not_have_reported_yet_is_unknown() -> None:
+    script = ("at 0 workload 40", "at 1 pause follower for 1s")
+    assert ask(reenact_script(*script), "drop fault").real[measures.OUTAGE] == 0
+    assert measures.OUTAGE not in ask(reenact_script(*script, until_us=1_500 * MS), "drop fault").real
+
+
+@pytest.mark.exhaustive
+def test_live_rumor_can_be_asked_about_with_or_without_an_earlier_fault() -> None:
+    for faults in ((), ("at 1 pause follower for 100ms",)):
+        debugger = reenact_script(*faults, "at 4 rumor hello", fault_id=0)
+        assert any("what if tune fanout 1 " in line for line in debugger.execute("what if").text)
+        assert measures.RUMOR in ask(debugger, "tune fanout 1").measures
+
+
+@pytest.mark.exhaustive
+def test_fault_that_began_before_the_simulation_is_not_compared_with_the_live_run() -> None:
+    debugger = reenact_script("at 1 pause follower for 60s", "at 50 pause leader for 1s", fault_id=2)
+    answer = ask(debugger, "drop fault 1")
+    assert answer.premise.startswith("without fault #1 (pause n")
+    assert list_codes(answer)[0] == "fault_moved"
+    assert not answer.is_live
+
+
+@pytest.mark.exhaustive
+def test_chart_has_only_the_suspicions_that_the_table_counts() -> None:
+    script = ("at 0.5 crash n2 for 4s", "at 2 pause n3 for 1s")
+    debugger = open_script(*script, setup=replace(QUIET, nodes=5, tuning=(("interval", "100ms"),)))
+    debugger.execute("to 2.5s")
+    assert any("without fault #1 (crash n2)" in line for line in debugger.execute("what if").text)
+    text = debugger.execute("what if drop fault seeds 5").text
+    before, after = (line for line in text if line.startswith("  suspected"))
+    assert ("n3" in before, "n2" in before) == (True, False)
+    assert after.endswith("no one new")
 
 
 @pytest.mark.exhaustive

@@ -13,6 +13,7 @@ from contextlib import closing
 from functools import partial
 from itertools import count
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -25,7 +26,6 @@ from cluster.session.recording import Recording
 from cluster.session.reenactment_worker import ReenactmentRequest, read_events, reenact_in_worker
 from cluster.sim.reenactment.script import format_script
 from cluster.sim.reenactment.search import check_can_reenact
-from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.impact.builder import is_schedule
 from cluster.text.output_files import write_new_file
 from tui.modes.debugger.mode import DebuggerMode
@@ -49,6 +49,13 @@ NEEDS_BUILT_IN = {
 NO_FAULT = "no fault to ask about yet: press I after a fault"
 
 
+class _Subject(NamedTuple):
+    """The fault at which a re-enactment opens. In a run without faults, 0 stands for the latest rumor."""
+
+    fault_id: int
+    text: str
+
+
 class ReenactmentController(Controller):
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -64,13 +71,13 @@ class ReenactmentController(Controller):
             self._dashboard.show_toast(NEEDS_BUILT_IN[action.name])
         elif action is keys.SAVE_SCRIPT:
             self._ask_for_file()
-        elif (fault := self._choose_fault()) is None:
+        elif (subject := self._choose_subject()) is None:
             self._dashboard.show_toast(NO_FAULT)
         elif not self._shows_progress:
             self._menu_keys = None
             self._key_feedback = ""
-            self._show_progress(fault, "reading the run")
-            self._dashboard.run_in_background(self._open(fault), "re-enact")
+            self._show_progress(subject, "reading the run")
+            self._dashboard.run_in_background(self._open(subject), "re-enact")
 
     def _find_recording(self) -> str:
         """Return the path of a recording that has the run's events."""
@@ -83,20 +90,23 @@ class ReenactmentController(Controller):
 
     # ---- the re-enactment -------------------------------------------------------------------------------------------
 
-    def _choose_fault(self) -> FaultBegan | None:
+    def _choose_subject(self) -> _Subject | None:
         view = self._store.view
         faults = list(list_faults(view).values())
         if self._store.ui.screen == "faults" and (selected := find_selected_fault(view, self._store.ui)):
             faults.append(selected)
-        return next((fault.start for fault in reversed(faults) if not is_schedule(fault.start)), None)
+        for fault in reversed(faults):
+            if not is_schedule(fault.start):
+                return _Subject(fault.id, f"fault #{fault.id}: {fault.start.text}")
+        return _Subject(0, "the latest rumor") if view.rumours else None
 
     @property
     def _shows_progress(self) -> bool:
         prompt = self._store.ui.prompt
         return prompt is not None and prompt.kind == LOADING_PROMPT
 
-    def _show_progress(self, fault: FaultBegan, progress: str) -> None:
-        preview = hints(f"fault #{fault.id}: {fault.text}", f"{progress} …")
+    def _show_progress(self, subject: _Subject, progress: str) -> None:
+        preview = hints(subject.text, f"{progress} …")
         self._store.dispatch(r.PromptOpened(Prompt(LOADING_PROMPT, self._loading_label, preview=preview)))
 
     @property
@@ -120,12 +130,12 @@ class ReenactmentController(Controller):
             self._loading.cancel()
             self._loading = None
 
-    async def _open(self, fault: FaultBegan) -> None:
+    async def _open(self, subject: _Subject) -> None:
         if self._loading is not None or not self._shows_progress:
             return  # esc came before this task started
         self._loading = asyncio.current_task()
         try:
-            run = await self._load(fault)
+            run = await self._load(subject)
         finally:
             if self._loading is asyncio.current_task():  # otherwise, an open prompt is a newer one
                 self._loading = None
@@ -138,7 +148,7 @@ class ReenactmentController(Controller):
         if self._menu_keys is not None:
             self._context.controller_for_class(DebuggerMode).open_questions("what if", self._menu_keys)
 
-    async def _load(self, fault: FaultBegan) -> ReenactedRun:
+    async def _load(self, subject: _Subject) -> ReenactedRun:
         assert self._store.view.lab is not None, "it has had a fault"
         check_can_reenact(self._store.view.lab)
         if self._lab.playback is not None and not self._store.ui.paused:
@@ -146,12 +156,12 @@ class ReenactmentController(Controller):
         trace = self._lab.rolling_trace
         request = ReenactmentRequest(
             path=self._find_recording(),
-            fault_id=fault.id,
+            fault_id=subject.fault_id,
             now_us=self._store.view.latest_event_us,
             segments=() if trace is None else trace.copy_segments(),
         )
-        setup = await reenact_in_worker(request, partial(self._show_progress, fault))
-        self._show_progress(fault, "drawing the timeline")
+        setup = await reenact_in_worker(request, partial(self._show_progress, subject))
+        self._show_progress(subject, "drawing the timeline")
         return await asyncio.to_thread(ReenactedRun, setup)
 
     def _close(self, run: ReenactedRun) -> None:
