@@ -87,13 +87,22 @@ def draw_chart(answer: Answer, width: int, height: int | None = None, *, is_fill
             heading = [(answer.premise, "dim")]
         rows.append([(title.ljust(_LABEL_WIDTH), "title"), *heading])
         for name in names:
-            nothing = "no one new" if name == "suspected" and seen.suspicions else "none"
-            cells = _draw_lane(lanes[name], answer, cell_count) if lanes[name].bars else [(nothing, "dim")]
+            cells = [(_describe_empty_lane(name, seen), "dim")]
+            if lanes[name].bars:
+                cells = _draw_lane(lanes[name], answer, cell_count)
             rows.append([(f"  {name}".ljust(_LABEL_WIDTH), "dim"), *cells])
         rows.append(_draw_axis(answer, cell_count) if is_changed else [])
     if is_filled:
         return [[_fill(text, style) for text, style in row] for row in rows]
     return [[(text, style.partition("+")[0]) for text, style in row] for row in rows]
+
+
+def _describe_empty_lane(name: str, seen: Observation) -> str:
+    if name == "suspected" and seen.suspicions:
+        return "no one new"
+    if name == "candidate" and seen.elected_at_us:
+        return "only for a moment"  # between two samples
+    return "none"
 
 
 def _fill(text: str, style: str) -> tuple[str, str]:

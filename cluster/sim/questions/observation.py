@@ -35,6 +35,7 @@ from cluster.telemetry.events import (
     SuspicionChanged,
 )
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 
 _SAMPLE_INTERVAL_US: Micros = 5 * MS
 # One run may take about two CPU seconds. That is about a minute of five nodes.
@@ -185,7 +186,7 @@ class Observer:
                 period = Period(event.at_us, seen.end_us, event.subject)
                 self._open_suspicions[event.node, event.subject] = period
                 seen.suspicions.append(period)
-        elif isinstance(event, RumourLearned):
+        elif isinstance(event, RumourLearned) and event.text != STARTUP_RUMOUR:
             self._on_rumor(event)
         elif isinstance(event, ProcessChanged):
             self._on_process(event)

@@ -16,6 +16,7 @@ from cluster.core.policy import Policy
 from cluster.core.types import SECOND, Micros
 from cluster.sim.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_planned_faults
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.telemetry.script.schedule import executed_command
 
 # After a fault, this many election timeouts are enough for an election with split votes.
@@ -52,15 +53,16 @@ def estimate_timing(before: Policy, after: Policy) -> Timing:
 
 
 def list_rumors(branch: Branch) -> list[Rumor]:
-    """List the rumors that have started in the steps simulated so far."""
+    """List the user's rumors that have started in the steps simulated so far."""
     starts = [turn for turn in branch.trace.turns if not turn.sender and matching_rumours(turn, "")]
-    return [Rumor(turn.step, branch.at_us(turn.step)) for turn in starts]
+    return [Rumor(turn.step, branch.at_us(turn.step)) for turn in starts if not matching_rumours(turn, STARTUP_RUMOUR)]
 
 
 def find_rumor(branch: Branch, step: int) -> Rumor | None:
     """Return the newest rumor at `step`, which may have just been typed, or else the run's first one."""
     commands = [executed_command(command) for _, command in parse_script("\n".join(branch.setup.script))]
-    if not list_rumors(branch) and any(isinstance(command, model.Rumour) for command in commands):
+    has_rumor = any(isinstance(command, model.Rumour) and command.text != STARTUP_RUMOUR for command in commands)
+    if has_rumor and not list_rumors(branch):
         branch.finish()
     rumors = list_rumors(branch)
     started = [rumor for rumor in rumors if rumor.step <= step + 1]

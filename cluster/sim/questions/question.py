@@ -29,7 +29,7 @@ from cluster.sim.overrides import (
     parse_override,
 )
 from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, format_duration, list_faults
-from cluster.sim.questions.period import estimate_timing, extend_period, find_rumor, find_settled_time
+from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_rumor, find_settled_time
 from cluster.sim.setup import Setup
 from cluster.telemetry.script.schedule import executed_command
 from cluster.text.phrases import join_words
@@ -177,9 +177,7 @@ def _find_subject(branch: Branch, step: int, change: Change) -> _Subject:
     if isinstance(change, LabCommand):
         fault = find_fault(branch, step)
         rumor = find_rumor(branch, step)
-        policy = branch.policy_at(step)
-        changes_gossip = _apply_setting(policy, change).gossip != policy.gossip
-        if rumor is not None and (fault is None or changes_gossip):
+        if rumor is not None and (fault is None or _is_about_rumor(branch, change, rumor, fault)):
             return _Subject(rumor.step, rumor.at_us)
         return _Subject(step + 1, branch.at_us(step)) if fault is None else _Subject(fault.step, fault.at_us, fault)
     fault = find_fault(branch, step, change.fault_id)
@@ -188,6 +186,14 @@ def _find_subject(branch: Branch, step: int, change: Change) -> _Subject:
     if isinstance(change, ResizeFault) and fault.kind == "wipe":
         raise UsageError(f"fault #{fault.id} ({fault.text}) has no duration: try 'what if drop fault'")
     return _Subject(fault.step, fault.at_us, fault)
+
+
+def _is_about_rumor(branch: Branch, change: Change, rumor: Rumor, fault: RunFault) -> bool:
+    """The fanout mainly affects rumors. The interval also affects suspicions, so there the later subject wins."""
+    before = branch.policy_at(rumor.step)
+    after = _apply_setting(before, change)
+    changes_interval = after.gossip.interval_us != before.gossip.interval_us
+    return after.gossip.fanout != before.gossip.fanout or (changes_interval and rumor.step > fault.step)
 
 
 def _apply_setting(policy: Policy, change: Change) -> Policy:

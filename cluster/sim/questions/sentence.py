@@ -58,7 +58,7 @@ def build_sentence(
         elections = "no leader is elected"  # "no election" would contradict the failed ones
 
     clauses = []
-    for name in names[:_CLAUSES_MAX]:
+    for name in names:
         if name == m.ELECTIONS:
             clauses.append(elections)
         elif name == m.VIOLATIONS:
@@ -69,7 +69,7 @@ def build_sentence(
     has_both = names[:2] == [m.ELECTIONS, m.OUTAGE] and (m.ELECTIONS in effects or not has_elections)
     if has_both and not any(measures[m.ELECTIONS].changed + measures[m.OUTAGE].changed):
         clauses[:2] = [f"{elections} and no outage"]
-    *first, last = clauses
+    *first, last = clauses[:_CLAUSES_MAX]
     if first:
         last = f"and {last}"
     return ", ".join([opening, *first, last]) + "."

@@ -27,6 +27,7 @@ from cluster.sim.schedule import format_timed_command
 from cluster.sim.setup import Setup, check_setup
 from cluster.telemetry.events import Event, FaultBegan, LabOpened, RoleReported, RumourLearned, SuspicionChanged
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 
 # Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
 NODES_MAX: Final = 20
@@ -88,7 +89,7 @@ def reenact(
 def _choose_fault(events: Sequence[Event | HistoryLine], fault_id: int) -> FaultBegan | RumourLearned:
     faults = {event.id: event for event in events if isinstance(event, FaultBegan) and event.kind != "every"}
     rumors = [event for event in events if isinstance(event, RumourLearned) and event.node == event.origin]
-    if rumors and not (faults or fault_id):
+    if rumors and rumors[-1].text != STARTUP_RUMOUR and not (faults or fault_id):
         return rumors[-1]
     if not faults:
         raise UsageError("this run has no fault to ask about")

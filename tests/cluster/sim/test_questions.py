@@ -26,6 +26,7 @@ from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import NodeReady, RoleReported, RumourLearned
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.telemetry.specs import LabSpec, WorkloadSpec
 from cluster.workload import client, operation_chooser, router
 from tests.marks import slow_except
@@ -274,6 +275,16 @@ def test_live_rumor_can_be_asked_about_with_or_without_an_earlier_fault() -> Non
         debugger = reenact_script(*faults, "at 4 rumor hello", fault_id=0)
         assert any("what if tune fanout 1 " in line for line in debugger.execute("what if").text)
         assert measures.RUMOR in ask(debugger, "tune fanout 1").measures
+
+
+@pytest.mark.exhaustive
+def test_rumor_with_which_a_lab_starts_is_not_asked_about() -> None:
+    startup = f"at 0.1 rumor {STARTUP_RUMOUR}"
+    with pytest.raises(UsageError, match="no fault to ask about"):
+        reenact_script(startup, fault_id=0)
+    answer = ask(reenact_script(startup, "at 0.1 pause leader for 500ms"), "tune fanout 1")
+    assert answer.fault
+    assert measures.RUMOR not in answer.measures
 
 
 @pytest.mark.exhaustive

@@ -27,6 +27,7 @@ from cluster.session.reenactment_worker import ReenactmentRequest, read_events, 
 from cluster.sim.reenactment.script import format_script
 from cluster.sim.reenactment.search import check_can_reenact
 from cluster.telemetry.impact.builder import is_schedule
+from cluster.telemetry.rumours import STARTUP_RUMOUR
 from cluster.text.output_files import write_new_file
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.mode import LabMode
@@ -98,7 +99,8 @@ class ReenactmentController(Controller):
         for fault in reversed(faults):
             if not is_schedule(fault.start):
                 return _Subject(fault.id, f"fault #{fault.id}: {fault.start.text}")
-        return _Subject(0, "the latest rumor") if view.rumours else None
+        has_rumor = any(rumor.text != STARTUP_RUMOUR for rumor in view.rumours)
+        return _Subject(0, "the latest rumor") if has_rumor else None
 
     @property
     def _shows_progress(self) -> bool:
