@@ -19,7 +19,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.text.durations import format_elapsed
 from cluster.text.phrases import join_words
 
-# A live client sends every 100 ms, so an outage can look that much longer or shorter. The share allows for the few
+# A client sends only every 100 ms, so an outage can look that much longer or shorter. The share allows for the few
 # reruns, whose range is narrower than the true one.
 _OUTAGE_TOLERANCE_US: Final[Micros] = 100 * MS
 _OUTAGE_TOLERANCE_SHARE: Final = 0.25
@@ -94,7 +94,7 @@ def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> 
             is_outside = True
             yield Note("real_run_outside", f"{subject} had {event}, unlike every rerun of it.", name, is_warning=True)
         elif name == m.ELECTIONS and (reruns[shown][name] > 0) != has_happened:
-            text = f"{subject} had {event}, which was luck: so do {alike} of {len(reruns)} reruns of it."
+            text = f"{subject} had {event}, which was chance: so did {alike} of {len(reruns)} reruns of it."
             yield Note("real_run_was_luck", text, name, is_warning=True)
 
     winners = m.list_winners(pairs[shown][0], real.end_us)
@@ -140,9 +140,9 @@ def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Itera
         yield Note("real_run_is_shorter", f"{subject} only up to +{format_elapsed(real.end_us - question.start_us)}.")
     if question.is_in_force:
         yield Note("already_in_force", "The run already has this setting.", is_warning=True)
-    if question.startup_us:
+    if question.startup_us and question.changes_duration:
         text = (
-            f"Each crash lasts {format_duration(question.startup_us)} longer, because the live restart took that long."
+            f"Both sides add {format_duration(question.startup_us)} to the crash, the time that the live restart took."
         )
         yield Note("startup_included", text)
     elif question.fault is not None and question.fault.kind == "crash" and question.changes_duration:

@@ -16,7 +16,8 @@ from tests.audits.what_if.raw_run import ELECTIONS
 
 pytestmark = pytest.mark.exhaustive
 
-RIGHT_SHARE_MIN = 0.9
+RIGHT_SHARE_MIN = 0.95
+QUICK_SHARE_MIN = 0.9  # one of twelve may be unlucky
 QUICK_SEEDS = range(12)
 FULL_SEEDS = range(10_000, 10_300)  # no answer was fixed against these
 # Direct runs are a sample of other moments, so only these rules can be broken by a right answer.
@@ -109,7 +110,7 @@ def right_share(judgements):
 def test_answers_are_right(findings):
     judgements, _ = findings
     report = format_report(judgements)
-    assert right_share(judgements) >= RIGHT_SHARE_MIN, report
+    assert right_share(judgements) >= QUICK_SHARE_MIN, report
     assert all(list_broken_rules(judgement) <= set(STATISTICAL_RULES) for judgement in judgements), report
 
 
