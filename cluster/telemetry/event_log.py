@@ -190,10 +190,22 @@ def _describe_suspicion(event: events.SuspicionChanged, before: ClusterView, aft
     if event.state is not None:
         return _build_server_suspicion_line(suspicion)
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
-    evidence = "" if after.has_user_nodes else f", silent for {format_duration(event.silence_us)}, {phi}"
+    evidence = "" if after.has_user_nodes else f", {_describe_silence(after, event)}, {phi}"
     # The label precedes the measurements, which a narrow pane cuts off.
     text = f"{subject}: {display_cause(suspicion.cause)}{evidence}"
     return LogLine(event.at_us, event.node, "SUSPECT", text, subject=subject, node_text=f"{subject}{evidence}")
+
+
+def _describe_silence(view: ClusterView, event: events.SuspicionChanged) -> str:
+    """Return `silent for 1.2 s`, or mark the figure as the observer's own if a pause or its clock may distort it."""
+    silence = format_duration(event.silence_us)
+    observer = view.nodes.get(event.node)
+    was_paused = observer is not None and observer.last_pause_us > 0
+    has_offset = observer is not None and observer.state is not None and observer.state.skew_us != 0
+    has_clock_fault = any(fault.node == event.node and (fault.skew_us or fault.drift != 1) for fault in view.plan.nodes)
+    if was_paused or has_offset or has_clock_fault:
+        return f"counted {silence} of silence"
+    return f"silent for {silence}"
 
 
 def _build_server_suspicion_line(suspicion: ClassifiedSuspicion) -> LogLine:

@@ -45,7 +45,7 @@ _MILLIS_MAX: Final = 1 << 40  # decades; a larger value means that the report is
 _Millis = Annotated[int, msgspec.Meta(ge=0, le=_MILLIS_MAX)]
 
 
-class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False, omit_defaults=True):
     """The part of a report that describes one peer. Times are in milliseconds on the observer's clock.
 
     Attributes:
@@ -53,6 +53,7 @@ class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
         silence_ms: The time since the last heartbeat, or `NO_HEARTBEAT` if none has arrived yet.
         mean_ms, std_ms: The mean and the standard deviation of the recent heartbeat intervals.
         arrival_ages_ms: How long before the report each heartbeat arrived, oldest first.
+        uncounted_ms: The time since the last heartbeat that `silence_ms` leaves out, such as the observer's own pauses.
     """
 
     alive: bool
@@ -60,6 +61,7 @@ class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
     mean_ms: _Millis
     std_ms: _Millis
     arrival_ages_ms: Annotated[list[_Millis], msgspec.Meta(max_length=ARRIVALS_MAX)]
+    uncounted_ms: _Millis = 0
 
 
 class PeerSample(msgspec.Struct, frozen=True):
@@ -74,6 +76,7 @@ class PeerSample(msgspec.Struct, frozen=True):
         alive: False if the observer suspects the peer.
         arrivals_us: When each heartbeat since the previous report arrived, on the lab's clock.
         tuning: The observer's settings. They select the *active* detector, the algorithm that the observer uses.
+        uncounted_us: The time since the last heartbeat that `silence_us` leaves out.
     """
 
     lab_us: Micros
@@ -84,6 +87,12 @@ class PeerSample(msgspec.Struct, frozen=True):
     alive: bool
     arrivals_us: tuple[Micros, ...]
     tuning: Tuning
+    uncounted_us: Micros = 0
+
+    @property
+    def heartbeat_age_us(self) -> Micros:
+        """The whole time since the last heartbeat. It is meaningless before the first one."""
+        return self.silence_us + self.uncounted_us
 
     @property
     def phi_tenths(self) -> int:
@@ -207,4 +216,5 @@ def _decode_sample(report: HeartbeatReport, peer_number: int) -> PeerSample | No
         alive=peer.alive,
         arrivals_us=tuple(report.lab_us - age_ms * MS for age_ms in peer.arrival_ages_ms),
         tuning=tuning,
+        uncounted_us=peer.uncounted_ms * MS,
     )

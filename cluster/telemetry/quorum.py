@@ -208,7 +208,7 @@ def current_leader(view: ClusterView) -> NodeState | None:
 @memoize_last
 def blocked_links(view: ClusterView) -> dict[Pair, int]:
     """Map each blocked `(source, target)` link to the ID of its fault."""
-    return {(link.source, link.target): link.fault_id for link in view.plan.links if link.cut}
+    return {(link.source, link.target): link.fault_id for link in view.plan.links if link.is_blocked}
 
 
 def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) -> list[NodeId]:

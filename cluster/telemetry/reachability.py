@@ -23,7 +23,7 @@ BlockedPeers = dict[NodeId, frozenset[NodeId]]  # for each node, the peers whose
 def find_blocked_peers(links: Iterable[LinkFault]) -> BlockedPeers:
     blocked = defaultdict(set)
     for link in links:
-        if link.cut:
+        if link.is_blocked:
             blocked[without_port(link.source)].add(without_port(link.target))
             blocked[without_port(link.target)].add(without_port(link.source))
     shared = {peers: peers for peers in map(frozenset, blocked.values())}  # identical objects compare fastest

@@ -1,6 +1,6 @@
 """Classifies a failure detector's suspicion by its real cause, and measures its detection latency.
 
-The suspicion is compared only with the ground truth: the process states and blocked links known to the supervisor.
+The suspicion is compared only with the `ground_truth`: the process states and blocked links known to the supervisor.
 Screens show the `SuspicionCause`. The coarser `SuspicionOutcome`, in which any outage counts as correct, is for JSON
 reports.
 """
@@ -14,16 +14,10 @@ from msgspec.structs import replace
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import Micros
 from cluster.telemetry.events import ShadowSuspicion, SuspicionChanged
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.outages import partitioned_since, peer_outages, process_outages
+from cluster.telemetry.freeze import lab_duration_us, lab_us
+from cluster.telemetry.ground_truth import find_present_truth, find_truth_during, find_truth_since
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause, SuspicionOutcome
 
-# By `Outage.kind`.
-CAUSE_BY_OUTAGE = {
-    "down": SuspicionCause.CRASHED,
-    "partitioned": SuspicionCause.PARTITIONED,
-    "paused": SuspicionCause.PAUSED,
-}
 _CAUSE_LABELS: dict[str, str] = {SuspicionCause.PAUSED: "paused (alive)", SuspicionCause.DISK: "disk fault"}
 
 
@@ -87,25 +81,15 @@ def with_shadow_alarm(view: ClusterView, event: ShadowSuspicion) -> ClusterView:
 
 def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCause, Micros]:
     """Return why the subject was silent, and since when. A false suspicion has the time of the event."""
-    node = view.nodes.get(event.subject)
-    if view.servers and node is not None and node.process == "starting":  # a restart can take seconds
-        outages = process_outages(view, event.subject)
-        return SuspicionCause.CRASHED, outages[-1].began_us if outages else node.since_us
-    if node is not None and node.process != "up":
-        return SuspicionCause.PAUSED if node.process == "paused" else SuspicionCause.CRASHED, node.since_us
-    if (unreachable_us := partitioned_since(view, event.node, event.subject)) is not None:
-        return SuspicionCause.PARTITIONED, unreachable_us
-    outages = peer_outages(view, event.node, event.subject)
-    if event.previous_probe_us:  # a server's suspicion may have begun at any time since that probe
-        for outage in reversed(outages):
-            if outage.ended_us >= event.previous_probe_us:
-                return CAUSE_BY_OUTAGE[outage.kind], outage.began_us
-    # A node that has just resumed or been reconnected can be suspected before its next heartbeat arrives.
-    for outage in reversed(outages):
-        since_end_us = lab_duration_us(view, outage.ended_us, event.at_us)
-        stopped_us = min(lab_duration_us(view, outage.began_us, event.at_us), event.silence_us) - since_end_us
-        if 2 * stopped_us > event.silence_us:
-            return CAUSE_BY_OUTAGE[outage.kind], outage.began_us
+    pair = (event.node, event.subject)
+    truth = find_present_truth(view, *pair)
+    if not truth.outages and event.previous_probe_us:  # a server's suspicion may have begun at any time since then
+        truth = find_truth_since(view, *pair, event.previous_probe_us)
+    if not truth.outages:  # a node that has just returned can be suspected before its next heartbeat arrives
+        end_us = lab_us(view, event.at_us)
+        truth = find_truth_during(view, *pair, end_us - event.silence_us, end_us)
+    if truth.outages:
+        return truth.cause, truth.began_us
     if view.servers and (faulty_us := _disk_faulty_since(view, event)) is not None:
         return SuspicionCause.DISK, faulty_us
     return SuspicionCause.FALSE, event.at_us

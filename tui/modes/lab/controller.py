@@ -113,9 +113,9 @@ class LabController(Controller):
             "layout": lambda: store.dispatch(OptionCycled("layout")),
             "older-rumour": lambda: store.dispatch(RumourSelected(1, len(list_rumours(store.view)))),
             "newer-rumour": lambda: store.dispatch(RumourSelected(-1, len(list_rumours(store.view)))),
-            "next-observer": lambda: self._move_chart_pair(observer_offset=1),
-            "previous-observer": lambda: self._move_chart_pair(observer_offset=-1),
-            "auto-pair": lambda: store.dispatch(r.StateChanged(replace(self._state, observer_node=""))),
+            "next-observer": lambda: self._move_observer(1),
+            "previous-observer": lambda: self._move_observer(-1),
+            "auto-pair": self._follow_latest_episode,
             "chart-span": self._cycle_chart_span,
             "look-command": self._command_line.open,
         }
@@ -227,7 +227,7 @@ class LabController(Controller):
         """Move the selection down by `by` items in the focused list, such as the nodes, the faults or the event log."""
         fault_ids = self._fault_ids_in_order()
         if self._store.ui.screen == "detector":
-            self._move_chart_pair(peer_offset=by)
+            self._move_peer(by)
         elif self._dashboard.focused_pane() in LOG_PANES:
             self._move_log_selection(by)
         elif fault_ids:
@@ -236,22 +236,31 @@ class LabController(Controller):
         else:
             self.switch_overlay_item(by)
 
-    def _move_chart_pair(self, *, observer_offset: int = 0, peer_offset: int = 0) -> None:
-        """Select other nodes for the failure detector chart, and turn off its automatic selection.
-
-        The offsets are steps in the node list.
-        """
+    def _move_peer(self, by: int) -> None:
+        """Move the Phi screen's cursor, and explain the node under it instead of following the latest episode."""
         pair = selected_pair(self._store.view, self._store.ui)
         if pair is None:
             return
         nodes = sorted_by_number(self._store.view.nodes)
-        peer = nodes[min(max(0, nodes.index(pair.peer) + peer_offset), len(nodes) - 1)]
-        # Keep the selected observer while the peer passes over it. `selected_pair` substitutes another one meanwhile.
+        index = nodes.index(self._state.selected_node) + by
+        peer = nodes[min(max(0, index), len(nodes) - 1)]
+        # Keep the selected observer while the cursor passes over it. `selected_pair` substitutes another one meanwhile.
         observer = self._state.observer_node or pair.observer
-        if observer_offset:
-            others = [node for node in nodes if node != peer]
-            observer = others[(others.index(pair.observer) + observer_offset) % len(others)]
-        self._store.dispatch(r.StateChanged(replace(self._state, selected_node=peer, observer_node=observer)))
+        state = replace(self._state, selected_node=peer, observer_node=observer, pinned_pair=None)
+        self._store.dispatch(r.StateChanged(state))
+
+    def _move_observer(self, by: int) -> None:
+        """Show another node's opinion of the same peer. The cursor, and so the target of the fault keys, stays."""
+        pair = selected_pair(self._store.view, self._store.ui)
+        if pair is None:
+            return
+        others = sorted_by_number(self._store.view.nodes.keys() - {pair.peer})
+        observer = others[(others.index(pair.observer) + by) % len(others)]
+        state = replace(self._state, observer_node=observer, pinned_pair=(observer, pair.peer))
+        self._store.dispatch(r.StateChanged(state))
+
+    def _follow_latest_episode(self) -> None:
+        self._store.dispatch(r.StateChanged(replace(self._state, observer_node="", pinned_pair=None)))
 
     def _cycle_chart_span(self) -> None:
         index = (self._state.chart_span_index + 1) % len(CHART_SPANS_S)
@@ -329,10 +338,10 @@ class LabController(Controller):
         if node := self._find_card(click) or find_nearest_node(click.text, click.column, self._store.view.nodes):
             self._node_selected_us = self._store.view.latest_event_us
             if click.pane == "phipicture":
-                self._move_chart_pair()  # keep the observer, and let the cursor select the peer
+                self._move_peer(0)  # keep the observer, and let the cursor select the peer
             state = replace(self._state, selected_node=node)
             if click.pane == "phi" and (peer := self._find_phi_column(click)) not in ("", node):
-                state = replace(state, observer_node=node, selected_node=peer)
+                state = replace(state, observer_node=node, selected_node=peer, pinned_pair=None)
             self._store.dispatch(r.StateChanged(state))
             if click.click_count == 2:
                 self._open_inspector()

@@ -490,7 +490,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label="7",
         group="screens",
         label="Phi",
-        description="Why one node suspects another, beside a fixed timeout. Press tab to compare all four detectors.",
+        description="Why one node suspects another, beside a fixed timeout. Press tab for more charts.",
         keywords="phi chart: compare phi accrual with a fixed timeout; heartbeats",
         order=7,
     ),

@@ -96,6 +96,7 @@ DETECTION_SYMBOLS = [
     Symbol("•", "good", "heartbeat arrival", "*"),
     Symbol("■■", "bad", "the peer is suspected", "##"),
     Symbol("✓ ✗", "text", "the suspicion is right, wrong", "+ X"),
+    Symbol("┏━┛● ╭─╯", "detector.akka", "φ so far, and its course if the silence goes on", "###* .-'"),
     Symbol("▁▂▃▄▅▆▇█", "good", "how often a gap between heartbeats had this length", ".:-=+*#@"),
     Symbol("━▶┄┃╎", "detector.akka", "the silence so far, and the detector's limit", "->.|:"),
 ]
@@ -140,7 +141,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol("~", "text", "mean interval between heartbeats"),
             Symbol("┄", "text", "the detector does not suspect the peer"),
             Symbol("█", "bad", "the detector suspects the peer"),
-            Symbol("▸", "text", "deciding detector"),
+            Symbol("*", "text", "deciding detector"),
             Symbol("limit", "text", "time without a heartbeat before the peer is suspected"),
             Symbol("╱╱", "nodata", "no data: the observer was paused or down", "//"),
         ],

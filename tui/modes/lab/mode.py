@@ -32,9 +32,10 @@ class LabMode(Mode["LabController"]):
     # The IDs of the panes with a cell for each pair of nodes. They are repainted less often in a large cluster.
     matrix_panes = frozenset({"topology", "phi", "lag"})
     # The sentences are among these so that they describe the same moment as their pictures.
-    scrolling_panes = frozenset({"raft_logs", "raftnarrator", "phipicture", "phinarrator"})
+    scrolling_panes = frozenset({"raft_logs", "raftnarrator", "phipicture", "philearning", "phinarrator"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",
+        "philearning": "tui.modes.lab.panes.detector.learning",
         "phinarrator": "tui.modes.lab.panes.detector.description",
         "phipicture": "tui.modes.lab.panes.detector.picture",
         "events": "tui.modes.lab.panes.events",

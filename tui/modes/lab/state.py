@@ -43,7 +43,8 @@ class LabState(ModeState, frozen=True):
         undo_description: What the undo key would revert.
         unusable_actions: The names of the actions whose command the lab would reject now.
         episode_reports: The data of the episode that the failure detector chart holds.
-        step_pair: In the debugger, the observer and the peer of a suspicion that changes at the selected step.
+        pinned_pair: The observer and the peer that the Phi screen explains, wherever the cursor is. In the debugger,
+            they are those of a suspicion that changes at the selected step.
     """
 
     selected_node: NodeId = "n1"
@@ -60,13 +61,13 @@ class LabState(ModeState, frozen=True):
     undo_description: StatusText = StatusText()
     unusable_actions: frozenset[str] = frozenset()
     episode_reports: EpisodeReports = EpisodeReports()
-    step_pair: tuple[NodeId, NodeId] | None = None
+    pinned_pair: tuple[NodeId, NodeId] | None = None
     has_had_fault: bool = False
 
 
 def is_phi_chart_shown(ui: UiState) -> bool:
-    """Return whether the Phi screen shows the second of its two panes. Pane numbers wrap around."""
-    return ui.screen == "detector" and ui.pane % 2 == 0
+    """Return whether the Phi screen shows the second of its three panes. Pane numbers wrap around."""
+    return ui.screen == "detector" and ui.pane % 3 == 2
 
 
 def is_in_debugger(ui: UiState) -> bool:

@@ -8,6 +8,7 @@ from cluster.causes.picture.clip import Clip
 from cluster.causes.picture.frames import Film
 from cluster.talks.simulated import SimulatedPerformance
 from cluster.talks.talk import Step, Talk
+from tui.modes.picture.panes import summary
 from tui.modes.picture.panes.picture import render_frame
 from tui.modes.picture.panes.traffic import list_links
 from tui.state import UiState
@@ -55,3 +56,20 @@ def test_every_cut_becomes_a_blocked_link():
 def test_links_across_a_complete_partition_are_left_to_its_wall():
     _, frame = stage("partition n1,n2 | rest; partition n3 > n1,n4")
     assert frame.cuts == {("n3", "n4")}
+
+
+@pytest.mark.parametrize(
+    ("commands", "verdict"),
+    [
+        ("crash n5", "correct: n5 has crashed"),
+        ("pause n5 5s", "false alarm: n5 is alive, only paused"),
+        ("isolate n5", "correct: n5 is unreachable"),
+        ("isolate n5; pause n5 5s", "correct: n5 is unreachable"),
+    ],
+)
+def test_suspicion_is_judged_by_the_links_too(commands, verdict):
+    step = Step(caption="", prepare=tuple(commands.split("; ")), until="2s", view="suspicion", peer="n5")
+    (scene,) = asyncio.run(SimulatedPerformance(Talk(title="", steps=(step,), nodes=5, simulated=True)).perform(0))
+    clip = Clip(scene.footage, scene.focus)
+    frame = Film(clip).frame_at(clip.end_s)
+    assert summary._describe_news(frame).wordings[0] == verdict

@@ -57,5 +57,5 @@ def build_picture_ui(view: DebugView, ui: UiState) -> UiState:
     # At a step that starts or ends a suspicion, show the pair that the narration names.
     for turn in view.branch.trace.turns_at(selection.selected_step(view, ui)):
         if verdicts := reports_of(turn, VerdictChanged):
-            return plain.with_mode_fields(LabState, selected_node="", step_pair=(turn.node, verdicts[0].subject))
+            return plain.with_mode_fields(LabState, selected_node="", pinned_pair=(turn.node, verdicts[0].subject))
     return plain.with_mode_state(state.picture_selection)

@@ -1,12 +1,22 @@
-"""The Phi screen: the picture of one failure detector, or the chart of all four if that has the focus."""
+"""The Phi screen: the picture of one failure detector, the chart of all four, or what φ has learned."""
 
 from __future__ import annotations
 
 from tui.modes.lab.screens.base import OnePaneScreen
 from tui.shell.painter import Pane
+from tui.state import Row, UiState
 
 
 class DetectorScreen(OnePaneScreen):
-    PANES = (Pane("phipicture", "FAILURE DETECTION"), Pane("phichart", "PHI CHART  failure detectors compared"))
+    PANES = (
+        Pane("phipicture", "FAILURE DETECTION"),
+        Pane("phichart", "PHI CHART  failure detectors compared"),
+        Pane("philearning", "LEARNING  limits and alarms"),
+    )
     NARRATION_BAR_ID = "phinarrator"
     PICTURE_NAME = "explanation"
+
+    def border_hint(self, pane: str, ui: UiState) -> Row:
+        if pane == "phichart" and not ui.zoom:
+            return (("tab ", "key"), ("limits and alarms", "dim"))
+        return super().border_hint(pane, ui)

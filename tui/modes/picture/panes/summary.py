@@ -72,12 +72,8 @@ def _describe_news(frame: Frame) -> Label:
         return Label((f"the trace has a gap for {count(untraced, 'node')}", "gap in the trace"), "warn")
     if frame.quorum is not None:
         return _describe_quorum(frame)
-    if any(node.detector and is_suspected(node.detector) for node in frame.nodes):
-        peer = frame.focus.peer
-        process = next((node.process for node in frame.nodes if node.node == peer), "")
-        if truth := {"down": "has crashed", "paused": "is alive, only paused", "up": "is alive"}.get(process):
-            verdict, style = ("correct", "good") if process == "down" else ("false alarm", "warn")
-            return Label((f"{verdict}: {peer} {truth}", verdict), style)
+    if verdict := _judge_suspicion(frame):
+        return verdict
     if frame.faults and not frame.notes:
         return describe_faults(frame)
     if not frame.notes:
@@ -87,6 +83,24 @@ def _describe_news(frame: Frame) -> Label:
         return Label((f"{count(stopped, 'node')} stopped" if stopped else "no node is down",), "dim")
     note = frame.notes[-1]
     return Label((note.text, shorten_elections(note.text)), "bad" if note.is_trouble else "text")
+
+
+def _judge_suspicion(frame: Frame) -> Label | None:
+    """Say whether the nodes that suspect the peer in focus are right, if they all are or none is."""
+    observers = {node.node for node in frame.nodes if node.detector and is_suspected(node.detector)}
+    peer = frame.focus.peer
+    process = next((node.process for node in frame.nodes if node.node == peer), "")
+    if not observers or process not in ("down", "paused", "up"):
+        return None
+    if process == "down":
+        return Label((f"correct: {peer} has crashed", "correct"), "good")
+    side = next((side for side in frame.sides if peer in side), ())
+    if observers.isdisjoint(side):
+        return Label((f"correct: {peer} is unreachable", "correct"), "good")
+    if frame.cuts or not observers.issubset(side):
+        return None  # some of the observers may be unable to reach it
+    truth = "is alive, only paused" if process == "paused" else "is alive"
+    return Label((f"false alarm: {peer} {truth}", "false alarm"), "warn")
 
 
 def describe_faults(frame: Frame) -> Label:

@@ -41,3 +41,7 @@ async def test_opening_the_phi_screen_keeps_the_fault_target():
         await pilot.press("down", "down", "7")
         await painted(pilot)
         assert "target n3" in text_of(app, "status")
+        for key in (">", ">", "<", "a"):  # these choose the pair that is explained
+            await pilot.press(key)
+            await painted(pilot)
+            assert "target n3" in text_of(app, "status")

@@ -80,6 +80,8 @@ def advise(view: ClusterView) -> Advice | None:
     verdicts = [each for each in view.verdicts if each.subject == node and each.at_us >= pause.began_us]
     if not any(verdict.cause is SuspicionCause.PAUSED for verdict in verdicts):
         return None
+    if any(verdict.cause is SuspicionCause.PARTITIONED and verdict.at_us <= pause.ended_us for verdict in verdicts):
+        return None  # no setting would have prevented that suspicion
     pause_us = lab_us(view, pause.ended_us) - lab_us(view, pause.began_us)
     # A silence that ends much later had another cause too, such as a partition.
     until_us = lab_us(view, pause.ended_us) + MAX_INTERVAL_FACTOR * tuning.interval_us

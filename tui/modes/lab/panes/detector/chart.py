@@ -18,13 +18,16 @@ from cluster.commands.tuning import Tuning
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.ground_truth import CAUSE_BY_OUTAGE
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample
 from cluster.telemetry.outages import Outage
-from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
+from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data
+from tui.modes.lab.panes.detector.names import render_name
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
+from tui.modes.lab.panes.detector.reading import describe_current_silence
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history, is_notable_silence
 from tui.modes.lab.panes.detector.window import select_window
 from tui.modes.lab.panes.suspicion import format_phi
@@ -169,7 +172,7 @@ def _draw_lane(
     """Draw one detector's lane, with a bar wherever the detector suspects the peer. `sample` is the latest."""
     y = layout.first_bar_row(DETECTOR_ORDER.index(detector))
     style = f"detector.{detector}"
-    label = f"▸{detector}" if detector == sample.tuning.detector else detector
+    label = f"*{detector}" if detector == sample.tuning.detector else detector
     limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
     _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
     # A gap between heartbeats gets a thin line if any detector suspected the peer in it, or if the peer had an outage.
@@ -260,10 +263,10 @@ def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: Peer
     """Return the heading: the two nodes, the keys that change them, and whether the observer suspects the peer."""
     left: list[Span] = [
         (" observer ", "dim"),
-        (pair.observer, "title"),
+        render_name(ui, pair.observer, "title"),
         (" < >", "key"),
         ("   peer ", "dim"),
-        (pair.peer, "title"),
+        render_name(ui, pair.peer, "title"),
         (" ↑ ↓", "key"),
     ]
     if ui.presenting:  # as in a talk, where these keys do nothing
@@ -286,7 +289,7 @@ def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerS
         return verdict, [("no heartbeat yet  ", "dim")]
     return verdict, [
         (f"{'phi' if ui.ascii else 'φ'} {format_phi(sample.phi_tenths):<3}  ", "title"),
-        (f"silent {duration(sample.silence_us):<6}  ", "dim"),
+        (f"{describe_current_silence(view, pair.observer, sample):<13}  ", "dim"),
     ]
 
 
@@ -295,7 +298,7 @@ def _render_legend(ui: UiState, pair: NodePair, width: int) -> Row:
     entries: list[Row] = [
         (("#" if ui.ascii else "█", "bad"), (" suspects", "dim")),
         (("┄", "text"), (" tolerates", "dim")),
-        (("▸", "text"), (" decides", "dim")),
+        (("*", "text"), (" decides", "dim")),
         (("limit:", "text"), (" silence allowed", "dim")),
         (("•", "text"), (f" heartbeat of {pair.peer}", "dim")),
         (("~", "text"), (" mean interval", "dim")),

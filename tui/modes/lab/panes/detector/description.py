@@ -1,26 +1,41 @@
 """Describes the Phi screen in sentences, for the text below it and for screen readers.
 
-For example: "n2 is partitioned and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
+For example: "n2 is unreachable, and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import Micros
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
-from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE, display_cause
+from cluster.telemetry.ground_truth import find_present_truth
+from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, latest_sample
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.advice import Advice, advise
-from tui.modes.lab.panes.detector.explanation import explain_obstacle, explain_reading, name_disturbances
+from tui.modes.lab.panes.detector.explanation import (
+    explain_obstacle,
+    explain_reading,
+    explain_uncounted_time,
+    has_active_cause,
+    name_disturbances,
+    name_states,
+)
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair, selected_pair
-from tui.modes.lab.panes.detector.reading import Reading, take_reading
+from tui.modes.lab.panes.detector.reading import (
+    Reading,
+    describe_length,
+    has_wrong_clock,
+    list_present_causes,
+    read_silence,
+    take_reading,
+)
 from tui.modes.lab.panes.detector.silences import (
     PairHistory,
     Silence,
     build_history,
-    find_overlapping_outage,
     is_notable_silence,
 )
 from tui.modes.lab.panes.detector.window import select_window
@@ -29,6 +44,7 @@ from tui.modes.lab.panes.suspicion import name_phi
 from tui.modes.lab.state import is_phi_chart_shown
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration
+from tui.widgets.narration import fits_narration
 
 # The names of the four failure detectors, from the first to convict to the last under the default settings.
 DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
@@ -48,10 +64,19 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     advice = advise(view)
     if advice is not None and not has_obstacle and _is_about_pause(view, reading, advice):
         return _render_advice(advice, view, ui, width, height)
-    hints = build_hints((HEAL,), view, ui)
-    text, style = explain_reading(view, reading)
-    text = text.replace("φ", name_phi(ascii=ui.ascii))
+    hints = build_hints((HEAL,), view, ui) if has_active_cause(view, reading) else []
+    sentences, style = explain_reading(view, reading)
+    text = _join_sentences_that_fit(sentences, ui, width, height)
     return narrator.render_sentence((text, style), hints, view, ui, width, height)
+
+
+def _join_sentences_that_fit(sentences: Sequence[str], ui: UiState, width: int, height: int) -> str:
+    text, *remarks = (sentence.replace("φ", name_phi(ascii=ui.ascii)) for sentence in sentences)
+    for remark in remarks:
+        if not fits_narration(f"{text} {remark}", ui, width, height):
+            break
+        text = f"{text} {remark}"
+    return text
 
 
 def _is_about_pause(view: ClusterView, reading: Reading, advice: Advice) -> bool:
@@ -95,18 +120,23 @@ def latest_notable_silence(history: PairHistory, since_us: Micros = 0) -> Silenc
 
 def describe_silence(view: ClusterView, history: PairHistory, pair: NodePair, silence: Silence) -> str:
     """Describe a silence, its cause, and how long each detector took to suspect the peer (active detector first)."""
-    is_ongoing = silence is history.silences[-1]
-    outage = find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us)
-    state = display_cause(CAUSE_BY_OUTAGE[outage.kind]) if outage is not None else "running"
-    length = duration(silence.length_us)
-    if outage is None:
-        length += name_disturbances(view, pair, silence.start_us, silence.end_us)
+    reading = read_silence(view, pair, silence)._replace(ended_us=silence.end_us + silence.unsampled_us)
+    # A held chart ends in the past, and an observer that is not running reports nothing about the present.
+    is_ongoing = silence is history.silences[-1] and history.samples[-1] == latest_sample(view, *pair)
+    is_ongoing = is_ongoing and view.nodes[pair.observer].process == "up"
     if is_ongoing:
-        cause = f"{pair.peer} is {state} and has been silent for {length}."
+        reading = reading._replace(causes=list_present_causes(view, pair, reading.sample))
+    length = describe_length(view, reading)
+    if not reading.causes:
+        length += name_disturbances(view, reading)
+    if not is_ongoing:
+        cause = f"{pair.peer} was {name_states(reading)}, and silent for {length}."
+    elif reading.causes and not find_present_truth(view, *pair).outages:
+        cause = f"{pair.peer} was {name_states(reading)}, and has been silent for {length}."
     else:
-        cause = f"{pair.peer} was {state} and silent for {length}."
-    active_detector = silence.segments[-1].sample.tuning.detector
-    if outage is None and active_detector in silence.convictions:
+        cause = f"{pair.peer} is {name_states(reading)}, and has been silent for {length}."
+    active_detector = reading.sample.tuning.detector
+    if not reading.causes and active_detector in silence.convictions:
         cause = f"False suspicion: {cause}"
     convicted = sorted(silence.convictions.items(), key=lambda item: item[1].silence_us)
     if not convicted:
@@ -137,13 +167,17 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
         lines.append(
             f"{verdict}: φ is {sample.phi_tenths / 10:.1f} and the threshold is {tuning.format_value('threshold')}."
         )
+        is_own_reading = has_wrong_clock(view, observer, sample.lab_us - sample.heartbeat_age_us, sample.lab_us)
+        clock = f", by {observer}'s clock" if is_own_reading else ""
         lines.append(
-            f"The last heartbeat arrived {duration(sample.silence_us)} ago. The mean interval is "
+            f"The last heartbeat arrived {duration(sample.heartbeat_age_us)} ago{clock}. The mean interval is "
             f"{duration(sample.mean_us)}, with a standard deviation of {duration(sample.std_us)}."
         )
     reading = take_reading(view, pair)
     if process == "up" and reading is not None and (obstacle := explain_obstacle(view, reading)):
         lines.append(obstacle)
+    if reading is not None and reading.has_uncounted_part and not reading.ended_us:
+        lines.append(explain_uncounted_time(view, reading))
     limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
     lines.append(
         f"Time without a heartbeat until suspicion: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
@@ -154,7 +188,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
         lines.append(advice.describe())
     false_alarms = {name: view.alarm_counts.get(name, {}).get(SuspicionCause.FALSE, 0) for name in DETECTOR_ORDER}
     if any(false_alarms.values()):
-        counts = ", ".join(f"{name} {count}" for name, count in false_alarms.items())
+        counts = ", ".join(f"{name} {count:,}" for name, count in false_alarms.items())
         lines.append(f"False alarms on all nodes: {counts}.")
     return [*lines, f"Settings: {tuning.describe()}."]
 

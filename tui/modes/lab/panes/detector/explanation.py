@@ -2,44 +2,62 @@
 
 from __future__ import annotations
 
-from cluster.core.types import MS, Micros
+from typing import NamedTuple
+
+from cluster.core.types import MS
 from cluster.faults.plan import LinkFault
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
+from cluster.telemetry.outages import process_outages
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.reading import (
     Reading,
     choose_phi_detector,
-    find_outage_cause,
+    describe_age,
+    describe_length,
     is_suspended,
     list_disturbances,
 )
 from tui.widgets.drawing.spans import duration, join_names
 
+_STATE_BY_CAUSE = {
+    SuspicionCause.CRASHED: "down",
+    SuspicionCause.PARTITIONED: "unreachable",
+    SuspicionCause.PAUSED: "paused",
+}
 
-def explain_reading(view: ClusterView, reading: Reading) -> tuple[str, str]:
-    """Return the text and its style."""
+
+class Explanation(NamedTuple):
+    """The sentences, of which the later ones can be left out for lack of room, and their style."""
+
+    sentences: tuple[str, ...]
+    style: str
+
+
+def explain_reading(view: ClusterView, reading: Reading) -> Explanation:
     if obstacle := explain_obstacle(view, reading):
-        return obstacle, "warn"
-    if reading.cause is not SuspicionCause.FALSE:
-        remark = _explain_delay(reading) if reading.is_delayed else _compare(reading)
-        return f"{_explain_outage(view, reading)} {remark}", "warn"
-    observer, peer = reading.pair
-    sample = reading.sample
-    end_us = reading.ended_us or sample.lab_us
-    faults = name_disturbances(view, reading.pair, end_us - reading.silence_us, end_us)
+        return Explanation((obstacle,), "warn")
+    if reading.causes:
+        return Explanation((_explain_outage(view, reading), *_list_remarks(view, reading)), "warn")
     if reading.suspected_after_us:
-        gap = f"{observer} measured {duration(reading.silence_us)} of silence{faults}"
-        outcome = "False alarm" if reading.is_suspected else "No alarm"
-        return f"{outcome}: {peer} is running, but {gap}. {_compare(reading)}", "warn"
-    if link := _find_bypassed_link(view, reading.pair):
-        blocked = f"The link from {link.source} to {link.target} is blocked"
-        return f"{blocked}, but other nodes relay the heartbeats, so the two still reach each other.", "text"
-    usual = f"{observer} gets a heartbeat of {peer} about every {duration(sample.mean_us)}{faults}"
-    limit = duration(sample.limit_us())
-    if sample.tuning.detector == "timeout":
-        return f"{usual}. The timeout allows {limit} of silence, and learns nothing.", "text"
-    return f"{usual}. From such gaps, φ has learned to allow {limit} of silence.", "text"
+        return Explanation((_explain_false_alarm(view, reading), *_list_remarks(view, reading)), "warn")
+    return Explanation((_explain_ordinary_gap(view, reading),), "text")
+
+
+def has_active_cause(view: ClusterView, reading: Reading) -> bool:
+    """Return whether healing would change what the explanation describes."""
+    if find_present_truth(view, *reading.pair).outages or view.nodes[reading.pair.observer].process != "up":
+        return True
+    if reading.is_ordinary and _find_bypassed_link(view, reading.pair):
+        return True
+    return any(each.is_active for each in list_disturbances(view, reading.pair, *reading.period_us))
+
+
+def name_states(reading: Reading) -> str:
+    """Return the peer's real state in the silence, such as `running` or `unreachable and paused`."""
+    return join_names([_STATE_BY_CAUSE[cause] for cause in reading.causes]) or "running"
 
 
 def explain_obstacle(view: ClusterView, reading: Reading) -> str:
@@ -69,55 +87,108 @@ def explain_obstacle(view: ClusterView, reading: Reading) -> str:
     return ""
 
 
-def name_disturbances(view: ClusterView, pair: NodePair, start_us: Micros, end_us: Micros) -> str:
+def name_disturbances(view: ClusterView, reading: Reading) -> str:
     """Return text such as " under loss all 70%", or "". Of several faults, none is singled out."""
-    commands = [each.command for each in list_disturbances(view, pair, start_us, end_us)]
+    disturbances = list_disturbances(view, reading.pair, *reading.period_us)
+    if not disturbances:
+        return ""
+    commands = [each.command for each in disturbances]
     if len(commands) > 1:
         commands = sorted({command.split()[0] for command in commands})
-    return f" under {join_names(commands)}" if commands else ""
+    if any(each.is_active for each in disturbances):
+        return f" under {join_names(commands)}"
+    return f" under {join_names(commands)}, now ended"
+
+
+def explain_uncounted_time(view: ClusterView, reading: Reading) -> str:
+    """Say how much of the silence the observer leaves out, and why."""
+    observer = reading.pair.observer
+    start_us, _ = reading.period_us
+    pauses = [outage for outage in process_outages(view, observer) if outage.kind == "paused"]
+    if pauses and lab_us(view, pauses[-1].ended_us or view.now_us) > start_us:
+        reason = "it was paused itself"
+    elif lab_us(view, view.tunings[-1].since_us) > start_us:
+        reason = "the gossip interval has changed"
+    else:
+        reason = "the host stalled it"
+    verb = "did" if reading.ended_us else "does"
+    uncounted = duration(reading.uncounted_us)
+    return f"Of the {duration(reading.length_us)} of silence, {observer} {verb} not count {uncounted}: {reason}."
+
+
+def _explain_ordinary_gap(view: ClusterView, reading: Reading) -> str:
+    observer, peer = reading.pair
+    sample = reading.sample
+    if link := _find_bypassed_link(view, reading.pair):
+        blocked = f"The link from {link.source} to {link.target} is blocked"
+        return f"{blocked}, but other nodes relay the heartbeats, so the two still reach each other."
+    faults = name_disturbances(view, reading)
+    usual = f"{observer} gets a heartbeat of {peer} about every {duration(sample.mean_us)}{faults}"
+    limit = duration(sample.limit_us())
+    if sample.tuning.detector == "timeout":
+        return f"{usual}. The timeout allows {limit} of silence, and learns nothing."
+    return f"{usual}. From such gaps, φ has learned to allow {limit} of silence."
+
+
+def _explain_false_alarm(view: ClusterView, reading: Reading) -> str:
+    observer, peer = reading.pair
+    outcome = "False alarm" if reading.is_suspected else "No alarm"
+    gap = f"{observer} measured {duration(reading.silence_us)} of silence{name_disturbances(view, reading)}"
+    if reading.ended_us:
+        return f"{outcome} {describe_age(view, reading)}: {peer} was running, but {gap}."
+    return f"{outcome}: {peer} is running, but {gap}."
 
 
 def _explain_outage(view: ClusterView, reading: Reading) -> str:
     observer, peer = reading.pair
-    if reading.ended_us or find_outage_cause(view, reading.pair) is None:
-        state = "down" if reading.cause is SuspicionCause.CRASHED else reading.cause
-        outage = f"{peer} was {state}, and silent for {duration(reading.silence_us)}."
-        if not reading.is_suspected:
-            return f"{outage} {observer} kept trusting it."
-        if reading.ended_us:
-            return f"{outage} {observer} suspected it until its next heartbeat."
-        return f"{outage} {observer} suspects it until its next heartbeat."
+    if reading.ended_us or not find_present_truth(view, observer, peer).outages:
+        return _explain_past_outage(view, reading)
+    rightly = f"so {observer} is right to suspect it"
     if reading.cause is SuspicionCause.CRASHED:
         outage = f"{peer} has crashed"
-        suspicion = f"so {observer} is right to suspect it"
+        suspicion = rightly
     elif reading.cause is SuspicionCause.PAUSED:
         outage = f"{peer} is only paused"
         suspicion = f"but {observer} suspects it: silence cannot tell a pause from a crash"
+    elif SuspicionCause.PAUSED in reading.causes:
+        outage = f"{peer} is unreachable, and also paused"
+        suspicion = rightly
     elif _is_one_way(view, reading.pair):
         outage = f"{peer} runs behind a one-way partition"
-        suspicion = f"and gossip needs both directions, so {observer} suspects it"
+        suspicion = f"and gossip needs both directions, {rightly}"
     else:
         outage = f"{peer} is running but unreachable"
-        suspicion = f"so {observer} suspects it: a partition looks like a crash"
+        suspicion = rightly
     if reading.is_suspected:
         return f"{outage}, {suspicion}."
     return f"{outage}. {observer} trusts it until the silence reaches {duration(reading.sample.limit_us())}."
 
 
-def _explain_delay(reading: Reading) -> str:
-    sample = reading.sample
-    delay_ms = reading.suspected_after_us[sample.tuning.detector] // MS - sample.limit_us() // MS
-    return f"{reading.pair.observer}'s own pause delayed the suspicion by {duration(delay_ms * MS)}."
+def _explain_past_outage(view: ClusterView, reading: Reading) -> str:
+    observer, peer = reading.pair
+    outage = f"{peer} was {name_states(reading)}, and silent for {describe_length(view, reading)}."
+    if not reading.is_suspected:
+        return f"{outage} {observer} kept trusting it."
+    verb = "suspected" if reading.ended_us else "suspects"
+    return f"{outage} {observer} {verb} it until its next heartbeat."
+
+
+def _list_remarks(view: ClusterView, reading: Reading) -> list[str]:
+    """Return what else a reader needs in order to make sense of the picture's figures, the most important first."""
+    remarks = [explain_uncounted_time(view, reading)] if reading.has_uncounted_part else []
+    if reading.is_delayed:  # the other detector would have waited too, so their limits say nothing
+        return [*remarks, f"After a pause, {reading.pair.observer} waits for late heartbeats."]
+    return [*remarks, _compare(reading)]
 
 
 def _is_one_way(view: ClusterView, pair: NodePair) -> bool:
-    sources = {link.source for link in view.plan.links if link.cut and link.source in pair and link.target in pair}
+    sources = {link.source for link in view.plan.links if link.is_blocked and {link.source, link.target} == {*pair}}
     return len(sources) == 1
 
 
 def _find_bypassed_link(view: ClusterView, pair: NodePair) -> LinkFault | None:
     """Return the blocked link of a connected pair, or else any blocked link if all nodes are running and connected."""
-    blocked = [link for link in view.plan.links if link.cut]
+    blocked = [link for link in view.plan.links if link.is_blocked]
     for link in blocked:
         if link.source in pair and link.target in pair:
             return link
@@ -144,6 +215,6 @@ def _compare(reading: Reading) -> str:
     if not reading.is_suspected:
         return f"{name} would have suspected it."
     if is_harmless:
-        return f"{name} would be wrong too."
+        return f"{name} would {'have been' if reading.ended_us else 'be'} wrong too."
     lag_ms = reading.suspected_after_us[other] // MS - reading.suspected_after_us[sample.tuning.detector] // MS
     return f"{name} would have noticed {duration(abs(lag_ms) * MS)} {'later' if lag_ms > 0 else 'sooner'}."

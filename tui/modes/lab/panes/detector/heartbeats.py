@@ -6,17 +6,19 @@ from collections.abc import Sequence
 
 from cluster.core.types import SECOND, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample, peer_samples
 from cluster.telemetry.outages import process_outages
 from cluster.telemetry.view import ClusterView, SuspicionCause
+from tui.modes.lab.panes.detector.names import is_under_cursor, render_name
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis
-from tui.modes.lab.panes.detector.reading import find_outage_cause, find_present_cause, is_late, is_suspended
+from tui.modes.lab.panes.detector.reading import describe_current_silence, is_late, is_suspended, list_present_causes
 from tui.modes.lab.panes.suspicion import convicted_peers, format_phi, name_phi
 from tui.modes.lab.state import CHART_SPANS_S, LabState, is_in_debugger
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.rule import render_rule
-from tui.widgets.drawing.spans import duration, join_names, merge_spans, window_around
+from tui.widgets.drawing.spans import join_names, merge_spans
 
 _NAME_WIDTH = 5
 _STATUS_WIDTH = 48  # the silence, φ and the longest opinion
@@ -30,7 +32,7 @@ _TRUTHS = {
 
 
 def render_heartbeats(view: ClusterView, ui: UiState, pair: NodePair, width: int, height: int) -> list[Row]:
-    """Return the rule and the peers that fit around the selected one."""
+    """Return the rule and the peers that fit."""
     state = ui.mode_state(LabState)
     span_s = CHART_SPANS_S[state.chart_span_index]
     columns = max(_STRIP_WIDTH_MIN, width - _NAME_WIDTH - _STATUS_WIDTH)
@@ -41,23 +43,38 @@ def render_heartbeats(view: ClusterView, ui: UiState, pair: NodePair, width: int
     axis = TimeAxis.ending_at(end_us, span_s * SECOND, columns, _NAME_WIDTH)
     background = _render_observer_outages(view, pair.observer, axis)
     peers = sorted_by_number(view.nodes.keys() - {pair.observer})
-    room = height - 1
-    if len(peers) > room:
-        room = max(1, room - 1)
-    shown = [peers[index] for index in window_around(len(peers), peers.index(pair.peer), room)]
+    shown = peers if len(peers) < height else _choose_peers(view, ui, pair, peers, max(1, height - 2))
     lines = [_render_title(ui, pair.observer, span_s, width)]
     for peer in shown:
-        marker = "▸" if peer == state.selected_node else " "
-        name = (f"{marker}{peer:<3}", "cursor" if peer == pair.peer else "text")
         strip = _render_strip(peer_samples(view, pair.observer, peer, axis.start_us), axis, background)
-        lines.append((name, (" ", ""), *strip, *_render_status(view, ui, NodePair(pair.observer, peer))))
+        status = _render_status(view, ui, NodePair(pair.observer, peer))
+        lines.append((*_render_row_name(ui, peer, is_explained=peer == pair.peer), *strip, *status))
     if len(shown) < len(peers):
         lines.append(_summarize_hidden(view, pair.observer, set(peers) - set(shown)))
     return lines[:height]
 
 
+def _choose_peers(view: ClusterView, ui: UiState, pair: NodePair, peers: Sequence[NodeId], room: int) -> list[NodeId]:
+    """Return the peers that get a row, suspects first. The explained peer and the cursor are never folded away."""
+    state = view.nodes[pair.observer].state
+    suspects = set(convicted_peers(state)) if state else set()
+
+    def rank(peer: NodeId) -> tuple[bool, ...]:
+        is_running = view.nodes[peer].process == "up"
+        return peer != pair.peer, not is_under_cursor(ui, peer), peer not in suspects, is_running
+
+    chosen = sorted_by_number(sorted(peers, key=rank)[:room])
+    return sorted(chosen, key=lambda peer: peer not in suspects)
+
+
+def _render_row_name(ui: UiState, peer: NodeId, *, is_explained: bool) -> Row:
+    name, style = render_name(ui, peer, "title" if is_explained else "text")
+    indent = " " if name == peer else ""  # where the other names have their pointer or mark
+    return (indent, ""), (name, style), (" " * (_NAME_WIDTH - len(indent + name)), "")
+
+
 def _render_title(ui: UiState, observer: NodeId, span_s: int, width: int) -> Row:
-    title = ((f"HEARTBEATS AT {observer}", "heading"), (f"  last {span_s} s", "dim"))
+    title = (("HEARTBEATS AT ", "heading"), render_name(ui, observer, "heading"), (f"  last {span_s} s", "dim"))
     peer_keys = "[ ]" if is_in_debugger(ui) else "↑↓"
     keys: Row = ((peer_keys, "key"), (" peer  ", "dim"), ("< >", "key"), (" observer", "dim"))
     if ui.mode_state(LabState).observer_node:
@@ -86,7 +103,8 @@ def _render_strip(samples: Sequence[PeerSample], axis: TimeAxis, background: Seq
             suspected += axis.columns_between(max(previous_us, sample.lab_us - overdue_us), sample.lab_us)
         previous_us = sample.lab_us
     for column in suspected:
-        cells[column] = ("■", "bad")
+        if background[column][0] == " ":  # an observer that is not running has no opinion
+            cells[column] = ("■", "bad")
     return merge_spans(cells)
 
 
@@ -102,25 +120,24 @@ def _render_status(view: ClusterView, ui: UiState, pair: NodePair) -> Row:
     if sample.silence_us == NO_HEARTBEAT:
         silence = "none yet"
     elif is_late(sample) or not sample.alive:
-        silence = f"silent {duration(sample.silence_us)}"
+        silence = describe_current_silence(view, pair.observer, sample)
     if sample.tuning.detector != "timeout":
         level = f"{name_phi(ascii=ui.ascii)} {format_phi(sample.phi_tenths)}"
     return ((f" {silence:<15}{level:<8}", "text" if silence else "dim"), *_render_opinion(view, pair, sample))
 
 
 def _render_opinion(view: ClusterView, pair: NodePair, sample: PeerSample) -> Row:
-    outage = find_outage_cause(view, pair)
+    present = find_present_truth(view, *pair)
     if not sample.alive:
-        cause = find_present_cause(view, pair, sample)
-        if outage is None and cause is not SuspicionCause.FALSE:
+        if not present.outages and list_present_causes(view, pair, sample):
             return (("SUSPECTED", "bad"), (" but is back", "text"))
-        return (("SUSPECTED", "bad"), _TRUTHS[cause])
+        return (("SUSPECTED", "bad"), _TRUTHS[present.cause])
     if is_suspended(view, pair, sample):
         return (("detection suspended", "warn"),)
     if sample.silence_us == NO_HEARTBEAT:
         return (("startup grace period", "warn"),)
-    if outage is not None:
-        return ((f"trusted, but {outage}", "warn"),)
+    if present.outages:
+        return ((f"trusted, but {present.cause}", "warn"),)
     return (("trusted", "dim"),)
 
 

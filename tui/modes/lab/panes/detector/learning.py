@@ -1,4 +1,7 @@
-"""The last part of the Phi screen: how φ's limit has changed, and a tally of its alarms beside the timeout's."""
+"""The Phi screen's third page: how φ's limit has changed, and a tally of its alarms beside the timeout's.
+
+A tall terminal also shows it below the picture.
+"""
 
 from __future__ import annotations
 
@@ -6,17 +9,22 @@ from collections.abc import Sequence
 
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.heartbeat_reports import ARCHIVE_US, PeerSample, archived_samples
+from cluster.telemetry.heartbeat_reports import ARCHIVE_US, PeerSample, archived_samples, latest_sample
 from cluster.telemetry.view import ClusterView, SuspicionCause
+from tui.modes.lab.panes.detector.chart import render_notice
+from tui.modes.lab.panes.detector.description import explain_missing_data
 from tui.modes.lab.panes.detector.limit import format_limit, style_of
-from tui.modes.lab.panes.detector.pair import NodePair
+from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import TimeAxis, draw_column
 from tui.modes.lab.panes.detector.reading import choose_phi_detector, list_disturbances
 from tui.modes.lab.panes.suspicion import name_phi
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
+from tui.widgets.drawing.spans import fit
 
+WIDTH_MIN = 56  # for the tally, the values and a few columns of the chart
+_HEIGHT_MIN = 4  # the rule and the tally
 _TALLY_WIDTH = 33
 _VALUE_WIDTH = 15  # "timeout 700 ms"
 _SPANS_US = (30 * SECOND, 60 * SECOND, 120 * SECOND, ARCHIVE_US)
@@ -25,6 +33,17 @@ _TALLY_ROWS = {
     "pause alarms": (SuspicionCause.PAUSED,),
     "true alarms": (SuspicionCause.CRASHED, SuspicionCause.PARTITIONED),
 }
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    pair = selected_pair(view, ui)
+    if pair is None:
+        return render_notice("Failure detection needs at least two nodes: an observer and a peer.", ui, width, height)
+    if width < WIDTH_MIN or height < _HEIGHT_MIN:
+        return render_notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
+    if latest_sample(view, *pair) is None:
+        return render_notice(explain_missing_data(view, pair), ui, width, height)
+    return fit(render_learning(view, ui, pair, width, height), width, height, ascii=ui.ascii)
 
 
 def render_learning(view: ClusterView, ui: UiState, pair: NodePair, width: int, height: int) -> list[Row]:
@@ -37,7 +56,10 @@ def render_learning(view: ClusterView, ui: UiState, pair: NodePair, width: int, 
     _draw_limits(canvas, axis, ui, samples, range(height - 2))
     _draw_disturbances(canvas, axis, view, pair, now_us)
     _draw_tally(canvas, chart_width + 2, view, ui, choose_phi_detector(samples[-1].tuning))
-    title = (("SILENCE ALLOWED", "heading"), (f"  for {pair.peer}, last {span_us // SECOND} s", "dim"))
+    title = (
+        ("SILENCE ALLOWED", "heading"),
+        (f"  by {pair.observer} for {pair.peer}, last {span_us // SECOND} s", "dim"),
+    )
     tally_title = (("─ ", "frame"), ("ALARMS", "heading"), (" all nodes", "dim"))
     columns = ((f"{name_phi(ascii=ui.ascii):>5}", style_of("akka")), (f"{'timeout':>9}", style_of("timeout")))
     return [(*render_rule(title, chart_width), *tally_title, *columns), *canvas.to_rows()]
@@ -98,7 +120,7 @@ def _draw_disturbances(canvas: Canvas, axis: TimeAxis, view: ClusterView, pair: 
     for disturbance in disturbances:
         columns = axis.columns_between(disturbance.began_us, disturbance.ended_us)
         canvas.put(axis.left_x + columns.start, y, "━" * len(columns), "warn")
-    command, began_us, ended_us = disturbances[-1]
+    command, began_us, ended_us, _ = disturbances[-1]
     columns = axis.columns_between(began_us, ended_us)
     for label in (f" {command} ", f" {command.split()[0]} "):
         if len(label) + 2 <= len(columns):
@@ -119,7 +141,7 @@ def _draw_tally(canvas: Canvas, x: int, view: ClusterView, ui: UiState, phi_dete
         phi_count = sum(phi.get(cause, 0) for cause in causes)
         timeout_count = sum(timeout.get(cause, 0) for cause in causes)
         style = "text" if phi_count or timeout_count else "dim"
-        canvas.put(x, y, f"{label:<13}{phi_count:>8}{timeout_count:>9}", style)
+        canvas.put(x, y, f"{label:<13}{phi_count:>8,}{timeout_count:>9,}", style)
     excess = phi.get(SuspicionCause.FALSE, 0) - timeout.get(SuspicionCause.FALSE, 0)
     if excess > 0:
         canvas.put(x, len(_TALLY_ROWS), "fewer false alarms: timeout", f"{style_of('timeout')}+bold")

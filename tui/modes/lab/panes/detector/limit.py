@@ -1,7 +1,7 @@
 """The WHY part of the Phi screen: one silence, measured against the limits of φ and of the fixed timeout.
 
 The axis is the time since the last heartbeat, so the start of a silence never scrolls away. From top to bottom, it
-carries φ's curve (if there is room), a histogram of the gaps between heartbeats, and a lane for each detector.
+carries φ's curve, a histogram of the gaps between heartbeats, and a lane for each detector.
 """
 
 from __future__ import annotations
@@ -9,14 +9,29 @@ from __future__ import annotations
 from collections.abc import Sequence
 from math import ceil, exp
 
-from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.freeze import lab_us
+from cluster.core.types import MS, Micros
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.detector.plot import HEAVY_LINE, HEAVY_LINE_ASCII, TimeAxis, draw_column, draw_curve
-from tui.modes.lab.panes.detector.reading import Reading, choose_phi_detector, find_countdown_us, is_late, is_suspended
+from tui.modes.lab.panes.detector.plot import (
+    HEAVY_LINE,
+    HEAVY_LINE_ASCII,
+    LIGHT_LINE,
+    LIGHT_LINE_ASCII,
+    TimeAxis,
+    draw_column,
+    draw_curve,
+)
+from tui.modes.lab.panes.detector.reading import (
+    Reading,
+    choose_phi_detector,
+    describe_age,
+    find_countdown_us,
+    has_wrong_clock,
+    is_late,
+    is_suspended,
+)
 from tui.modes.lab.panes.detector.silences import list_gaps_us
-from tui.modes.lab.panes.suspicion import name_phi
+from tui.modes.lab.panes.suspicion import format_phi, name_phi
 from tui.modes.lab.state import is_in_debugger
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas
@@ -26,7 +41,7 @@ from tui.widgets.drawing.spans import duration
 FIXED_ROWS = 5  # the rule, the axis, two lanes and the formula
 _LABEL_WIDTH = 13
 _RESULT_WIDTH = 22
-_CURVE_ROOM_MIN = 6  # three rows each for the curve and the histogram
+_CURVE_ROWS_MIN = 4  # zero, halfway, the threshold and beyond it
 _GAPS_MIN = 10  # fewer gaps have no recognizable shape
 _HEADROOM = 1.2  # the axis goes beyond the longer limit, to leave room for that detector's suspicion
 _SPAN_STEP_US: Micros = 400 * MS  # the scale changes in steps, so that a growing limit visibly moves
@@ -40,17 +55,20 @@ def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, h
     axis = TimeAxis(0, span_us // columns, columns, _LABEL_WIDTH)
     canvas = Canvas(width, height - 2)
     axis_row = height - FIXED_ROWS
-    curve_rows = axis_row // 2 if axis_row >= _CURVE_ROOM_MIN else 0
+    # The curve is the point of the screen, so the histogram gets only a quarter of the rows.
+    curve_rows = axis_row - axis_row // 4 if axis_row >= _CURVE_ROWS_MIN else 0
+    if curve_rows < _CURVE_ROWS_MIN <= axis_row:
+        curve_rows = axis_row
     for detector in detectors:
         for y in range(axis_row):
             canvas.put(_x_at(axis, sample.limit_us(detector)), y, "╎", style_of(detector))
     if curve_rows:
-        _draw_phi(canvas, axis, ui, sample, curve_rows)
+        _draw_phi(canvas, axis, ui, reading, curve_rows)
     gaps_us = list_gaps_us(view, reading.pair)
-    if axis_row:
+    if axis_row > curve_rows:
         _draw_gaps(canvas, axis, ui, sample, gaps_us, range(curve_rows, axis_row))
-        _label_limits(canvas, axis, ui, sample)
-    _draw_axis(canvas, axis, axis_row, reading)
+    _draw_axis(canvas, axis, axis_row, sample)
+    _label_silence(canvas, view, reading, width - _RESULT_WIDTH + 1, axis_row)
     if axis.column_at(max([reading.silence_us, *gaps_us])) >= columns:
         canvas.put(_LABEL_WIDTH + columns - 2, axis_row, "╱╱", "axis")
     for y, detector in enumerate(detectors, axis_row + 1):
@@ -80,8 +98,7 @@ def _render_title(view: ClusterView, ui: UiState, reading: Reading, width: int) 
     when = ""
     if reading.ended_us or view.nodes[observer].process != "up":
         verb = "SUSPECTED" if reading.is_suspected else "TRUSTED"
-        age_us = lab_us(view, view.now_us) - (reading.ended_us or reading.sample.lab_us)
-        when = f"  {age_us // SECOND} s ago" if age_us >= SECOND else "  just now"
+        when = f"  {describe_age(view, reading)}"
     title = ((f"WHY {observer} {verb} {peer}", "heading"), (when, "warn"))
     caption = ("time since last heartbeat →", "dim")
     for fault in view.plan.nodes:
@@ -89,21 +106,60 @@ def _render_title(view: ClusterView, ui: UiState, reading: Reading, width: int) 
             caption = (f"{observer}'s clock runs at {fault.drift:g}× →", "warn")
     if is_in_debugger(ui):
         return render_rule(title, width, (caption,))
-    key: Row = (("tab", "key"), (" 4 detectors", "dim"))
+    key: Row = (("tab", "key"), (" more charts", "dim"))
     return render_rule(title, width, (caption, ("  ", ""), *key), key)
 
 
-def _draw_phi(canvas: Canvas, axis: TimeAxis, ui: UiState, sample: PeerSample, row_count: int) -> None:
-    """Draw φ as a function of the silence, up to the threshold in the top row."""
+def _draw_phi(canvas: Canvas, axis: TimeAxis, ui: UiState, reading: Reading, row_count: int) -> None:
+    """Draw φ as a function of the silence: bold as far as the silence has come, and faint where it would go on.
+
+    The second row is the threshold. The top row stands for any higher value.
+    """
+    sample = reading.sample
     detector = choose_phi_detector(sample.tuning)
-    top = row_count - 1
+    style = style_of(detector)
+    bottom = row_count - 1
+    _draw_phi_axis(canvas, axis, ui, sample.tuning.threshold, bottom)
+    heights = _list_phi_heights(axis, sample, detector, bottom)
+    limit_column = axis.column_at(sample.limit_us(detector))
+    light, heavy = (LIGHT_LINE_ASCII, HEAVY_LINE_ASCII) if ui.ascii else (LIGHT_LINE, HEAVY_LINE)
+    draw_curve(canvas, (axis.left_x, bottom), heights[: limit_column + 1], light, "faint")
+    if reading.silence_us == NO_HEARTBEAT:
+        return
+    end_column = _x_at(axis, reading.silence_us) - axis.left_x
+    draw_curve(canvas, (axis.left_x, bottom), heights[: end_column + 1], heavy, style)
+    is_over = reading.silence_us >= sample.limit_us(detector)
+    tip_style = "bad" if is_over else f"{style}+bold"
+    tip_y = bottom - heights[end_column]
+    canvas.put(axis.left_x + end_column, tip_y, "●", tip_style)
+    level = format_phi(sample.phi_tenths_after(reading.silence_us, detector))
+    verb = "reached" if reading.ended_us else "is"
+    canvas.put(axis.left_x + axis.column_count + 1, tip_y, f"{name_phi(ascii=ui.ascii)} {verb} {level}", tip_style)
+
+
+def _draw_phi_axis(canvas: Canvas, axis: TimeAxis, ui: UiState, threshold: float, bottom: int) -> None:
+    canvas.put(1, 0, "suspicion" if ui.ascii else "suspicion φ", "dim")
+    for y in range(1, bottom + 1):
+        canvas.put(axis.left_x - 1, y, "│", "axis")
+    label = f"threshold {threshold:g}"
+    if len(label) > axis.left_x - 2:
+        label = f"{threshold:g}"
+    for y, text in ((1, label), (bottom, "0")):
+        canvas.put(axis.left_x - 1 - len(text), y, text, "dim")
+        canvas.put(axis.left_x - 1, y, "+" if ui.ascii else "┤", "axis")
+    canvas.put(axis.left_x, 1, "╍" * axis.column_count, "line")
+
+
+def _list_phi_heights(axis: TimeAxis, sample: PeerSample, detector: str, top: int) -> list[int]:
+    """Return the curve's height in each column. It touches the threshold exactly in the column of the limit."""
+    threshold_height = top - 1
+    limit_column = axis.column_at(sample.limit_us(detector))
     heights = []
-    for column in range(axis.column_at(sample.limit_us(detector))):
+    for column in range(limit_column):
         phi = sample.phi_tenths_after((column + 1) * axis.column_us, detector) / 10
-        heights.append(min(top - 1, round(top * phi / sample.tuning.threshold)))
-    glyphs = HEAVY_LINE_ASCII if ui.ascii else HEAVY_LINE
-    draw_curve(canvas, (axis.left_x, top), [*heights, top], glyphs, style_of(detector))
-    canvas.put(1, top, "suspicion", "dim")
+        height = round(threshold_height * phi / sample.tuning.threshold)
+        heights.append(min(threshold_height - 1, height))
+    return [*heights, threshold_height, *[top] * (axis.column_count - limit_column - 1)]
 
 
 def _draw_gaps(
@@ -127,19 +183,7 @@ def _draw_gaps(
         draw_column(canvas, x, rows, weight / highest, "bad" if x > limit_x else "good", ascii=ui.ascii)
 
 
-def _label_limits(canvas: Canvas, axis: TimeAxis, ui: UiState, sample: PeerSample) -> None:
-    threshold = f"{name_phi(ascii=ui.ascii)} = {sample.tuning.threshold:g}"
-    labels = {choose_phi_detector(sample.tuning): threshold, "timeout": "timeout"}
-    for detector, label in labels.items():
-        x = _x_at(axis, sample.limit_us(detector))
-        for start in (x + 1, x - len(label) - 2):
-            if start >= 0 and canvas.is_blank(start, 0, len(label) + 2):
-                canvas.put(start, 0, f" {label} ", style_of(detector))
-                break
-
-
-def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading) -> None:
-    sample = reading.sample
+def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, sample: PeerSample) -> None:
     phi = choose_phi_detector(sample.tuning)
     ticks = [(sample.limit_us(name), style_of(name)) for name in (sample.tuning.detector, phi, "timeout")]
     for at_us, style in (*ticks, (sample.mean_us, "good")):  # the most important first, in case they collide
@@ -153,11 +197,22 @@ def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, reading: Reading) -> None
     for x in range(axis.left_x, end_x):
         if canvas.is_blank(x, y, 1):
             canvas.put_cell((x, y), "─", "line")
+
+
+def _label_silence(canvas: Canvas, view: ClusterView, reading: Reading, x: int, y: int) -> None:
+    """Write the length of the silence beside the axis, and the part of it that the axis leaves out."""
+    observer = reading.pair.observer
     if reading.silence_us == NO_HEARTBEAT:
-        canvas.put(end_x + 1, y, "no heartbeat yet", "title")
+        canvas.put(x, y, "no heartbeat yet", "title")
         return
-    verb = "was silent" if reading.ended_us else "silent"
-    canvas.put(end_x + 1, y, f"{verb} for {duration(reading.silence_us)}", "title")
+    if has_wrong_clock(view, observer, *reading.period_us):
+        canvas.put(x, y, f"{observer} counted {duration(reading.silence_us)}", "title")
+        return
+    if reading.has_uncounted_part and y and canvas.is_blank(x, y - 1, 1):
+        canvas.put(x, y, f"{duration(reading.uncounted_us)} not counted", "warn")
+        y -= 1
+    verb = "was silent" if reading.ended_us or view.nodes[observer].process != "up" else "silent"
+    canvas.put(x, y, f"{verb} for {duration(reading.length_us)}", "title")
 
 
 def _draw_lane(canvas: Canvas, axis: TimeAxis, ui: UiState, y: int, reading: Reading, detector: str) -> None:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId, sorted_by_number
 from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.outages import partitioned_since
 from cluster.telemetry.view import ClusterView, Connectivity, SuspicionOutcome
 from tui.modes.lab.state import LabState
 from tui.state import UiState
@@ -42,8 +43,8 @@ def selected_pair(view: ClusterView, ui: UiState) -> NodePair | None:
     if len(view.nodes) < 2:
         return None
     state = ui.mode_state(LabState)
-    if state.step_pair is not None and view.nodes.keys() >= set(state.step_pair):
-        return NodePair(*state.step_pair)
+    if state.pinned_pair is not None and view.nodes.keys() >= set(state.pinned_pair):
+        return NodePair(*state.pinned_pair)
     if not state.observer_node and (pair := most_notable_pair(view)) is not None:
         return pair
     peer = state.selected_node if state.selected_node in view.nodes else next(iter(view.nodes))
@@ -84,10 +85,18 @@ def latest_episode(view: ClusterView) -> Episode | None:
 
 
 def default_observer(view: ClusterView, peer: NodeId) -> NodeId:
-    """Return the first node other than `peer`, preferring one that runs, and then one that does not stutter."""
+    """Return the first node other than `peer`. Prefer one that runs, does not stutter, and can reach the peer.
+
+    Behind a partition, an observer would suspect the peer anyway, and show nothing about the peer's pause or crash.
+    """
     others = sorted_by_number(node for node in view.nodes if node != peer)
     stuttering = _find_stuttering_nodes(view)
-    return min(others, key=lambda node: (view.nodes[node].process != "up", node in stuttering))
+
+    def list_drawbacks(node: NodeId) -> tuple[bool, bool, bool]:
+        is_separated = partitioned_since(view, node, peer) is not None
+        return view.nodes[node].process != "up", node in stuttering, is_separated
+
+    return min(others, key=list_drawbacks)
 
 
 def _find_stuttering_nodes(view: ClusterView) -> set[NodeId]:

@@ -6,34 +6,30 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.chart import render_notice
 from tui.modes.lab.panes.detector.description import explain_missing_data
 from tui.modes.lab.panes.detector.heartbeats import render_heartbeats
-from tui.modes.lab.panes.detector.learning import render_learning
+from tui.modes.lab.panes.detector.learning import WIDTH_MIN, render_learning
 from tui.modes.lab.panes.detector.limit import FIXED_ROWS, render_limit
 from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.detector.reading import take_reading
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit
 
-_WIDTH_MIN = 56
 # Each part grows to these heights in this order, while rows are left. A height includes the part's rule.
 _GROWTH = (
     ("limit", FIXED_ROWS),
     ("heartbeats", 2),
-    ("limit", 6),
     ("heartbeats", 3),
-    ("learning", 4),
-    ("limit", 7),
+    ("limit", 9),  # the smallest curve
     ("heartbeats", 5),
-    ("learning", 5),
-    ("limit", 8),  # this fills 80x24
     ("limit", 11),
     ("heartbeats", 7),
-    ("learning", 6),
+    ("limit", 13),  # with five nodes, this fills 80x24
+    ("learning", 5),
     ("spacing", 2),
-    ("learning", 8),
     ("heartbeats", 9),  # each further peer would cost as much to draw as the first
-    ("limit", 13),
+    ("learning", 8),
+    ("limit", 17),
     ("learning", 10),
-    ("limit", 19),
+    ("limit", 21),
     ("learning", 14),
 )
 
@@ -42,7 +38,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     pair = selected_pair(view, ui)
     if pair is None:
         return render_notice("Failure detection needs at least two nodes: an observer and a peer.", ui, width, height)
-    if width < _WIDTH_MIN or height < FIXED_ROWS:
+    if width < WIDTH_MIN or height < FIXED_ROWS:
         return render_notice("The picture does not fit. Enlarge the terminal.", ui, width, height)
     reading = take_reading(view, pair)
     if reading is None:

@@ -6,17 +6,17 @@ in 50 ms, so nobody could read about it otherwise.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from cluster.commands import display_command
 from cluster.commands.tuning import Tuning
 from cluster.commands.verbs import CLOCK_FAULTS
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.ground_truth import find_present_truth, find_truth_during
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.outages import partitioned_since, peer_outages
-from cluster.telemetry.suspicions import CAUSE_BY_OUTAGE
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair
 from tui.modes.lab.panes.detector.silences import (
@@ -24,9 +24,9 @@ from tui.modes.lab.panes.detector.silences import (
     PairHistory,
     Silence,
     build_history,
-    find_overlapping_outage,
     is_notable_silence,
 )
+from tui.widgets.drawing.spans import duration
 
 # The faults that change the gaps between heartbeats, or their measurement, without stopping them.
 _DISTURBING_FAULTS = frozenset({"loss", "slow", "reorder", "throttle", *CLOCK_FAULTS})
@@ -38,20 +38,42 @@ class Reading(NamedTuple):
 
     Attributes:
         sample: The observer's statistics and settings during the silence.
-        silence_us: Its length so far, or `NO_HEARTBEAT`.
+        silence_us: Its length so far as the observer counts it, or `NO_HEARTBEAT`.
         suspected_after_us: For each detector that suspected the peer, the silence at which it did so.
-        cause: The peer's real state, which is `FALSE` if it was running and reachable.
+        causes: The peer's real states, the most serious first. There are none if it was running and reachable.
         ended_us: The lab time of the heartbeat that ended the silence, or 0.
         is_delayed: Whether the observer's own pause made it suspect the peer well after the limit.
+        uncounted_us: The part of the silence that `silence_us` leaves out.
     """
 
     pair: NodePair
     sample: PeerSample
     silence_us: Micros
     suspected_after_us: dict[str, Micros]
-    cause: SuspicionCause
+    causes: Sequence[SuspicionCause]
     ended_us: Micros = 0
     is_delayed: bool = False
+    uncounted_us: Micros = 0
+
+    @property
+    def cause(self) -> SuspicionCause:
+        return self.causes[0] if self.causes else SuspicionCause.FALSE
+
+    @property
+    def length_us(self) -> Micros:
+        """The whole silence, on the observer's clock."""
+        return self.silence_us + self.uncounted_us
+
+    @property
+    def has_uncounted_part(self) -> bool:
+        """Whether the uncounted part is worth a mention. Less than a gossip round is lost in the usual gaps."""
+        return self.uncounted_us >= self.sample.tuning.interval_us
+
+    @property
+    def period_us(self) -> tuple[Micros, Micros]:
+        """The lab times at which the silence began, and at which it ended or was last reported."""
+        end_us = self.ended_us or self.sample.lab_us
+        return end_us - self.length_us, end_us
 
     @property
     def is_suspected(self) -> bool:
@@ -68,6 +90,7 @@ class Disturbance(NamedTuple):
     command: str
     began_us: Micros
     ended_us: Micros
+    is_active: bool
 
 
 def choose_phi_detector(tuning: Tuning) -> str:
@@ -96,9 +119,9 @@ def _select_silence(view: ClusterView, pair: NodePair) -> Reading | None:
     sample = history.samples[-1]
     if sample.silence_us == NO_HEARTBEAT:
         suspected = {} if sample.alive else {sample.tuning.detector: sample.limit_us()}
-        return Reading(pair, sample, NO_HEARTBEAT, suspected, find_present_cause(view, pair, sample))
+        return Reading(pair, sample, NO_HEARTBEAT, suspected, list_present_causes(view, pair, sample))
     current = history.silences[-1]
-    present = _read_silence(view, pair, history, current)._replace(cause=find_present_cause(view, pair, sample))
+    present = read_silence(view, pair, current)._replace(causes=list_present_causes(view, pair, sample))
     if not present.is_ordinary or is_suspended(view, pair, sample):
         return present
     past = _find_past_silence(view, pair, history)
@@ -114,11 +137,11 @@ def _find_past_silence(view: ClusterView, pair: NodePair, history: PairHistory) 
             break  # after a change of settings, the user wants to see the new limit
         if not is_notable_silence(history, silence):
             continue
-        past = _read_silence(view, pair, history, silence)
+        past = read_silence(view, pair, silence)
         if past.suspected_after_us.keys() < _list_reached_limits(then, past.silence_us).keys():
             continue  # the observer was paused in this silence, so the limits do not explain its outcome
         if not past.is_ordinary:
-            return past._replace(ended_us=silence.end_us)
+            return past._replace(ended_us=silence.end_us + silence.unsampled_us)
     return None
 
 
@@ -132,7 +155,7 @@ def _find_hidden_suspicion(view: ClusterView, present: Reading, since_us: Micros
     if began.cause is None or lab_us(view, began.at_us) <= since_us or view.tuning_at(began.at_us) != sample.tuning:
         return None
     suspected = {sample.tuning.detector: began.silence_us} | _list_reached_limits(sample, ended.silence_us)
-    return Reading(present.pair, sample, ended.silence_us, suspected, began.cause, lab_us(view, ended.at_us))
+    return Reading(present.pair, sample, ended.silence_us, suspected, _list_causes(began), lab_us(view, ended.at_us))
 
 
 def _list_reached_limits(sample: PeerSample, silence_us: Micros) -> dict[str, Micros]:
@@ -140,24 +163,37 @@ def _list_reached_limits(sample: PeerSample, silence_us: Micros) -> dict[str, Mi
     return {name: sample.limit_us(name) for name in detectors if sample.limit_us(name) <= silence_us}
 
 
-def _read_silence(view: ClusterView, pair: NodePair, history: PairHistory, silence: Silence) -> Reading:
+def read_silence(view: ClusterView, pair: NodePair, silence: Silence) -> Reading:
+    """Collect the facts about any silence of the pair's history."""
     sample = silence.segments[-1].sample
     suspected_after_us = {}
     for detector in (choose_phi_detector(sample.tuning), "timeout"):
         if detector in silence.convictions:
             suspected_after_us[detector] = silence.convictions[detector].silence_us
-    cause = SuspicionCause.FALSE
-    if outage := find_overlapping_outage(history.peer_outages, silence.start_us, silence.end_us):
-        cause = CAUSE_BY_OUTAGE[outage.kind]
-    verdict = _find_suspicion(view, pair, silence.start_us, silence.end_us)
+    start_us = silence.end_us - silence.length_us - silence.segments[-1].uncounted_us
+    # A paused observer receives no heartbeat from any peer, so the unsampled end says nothing about this one.
+    causes = find_truth_during(view, *pair, start_us, silence.end_us).causes
+    verdict = _find_suspicion(view, pair, start_us, silence.end_us)
     is_delayed = False
     if verdict is not None and sample.tuning.detector in suspected_after_us:
-        cause = verdict.cause or cause
+        causes = causes or _list_causes(verdict)
         # Within a gossip round, the difference is only a late timer. Beyond that, it is worth showing.
         if abs(verdict.silence_us - sample.limit_us()) > sample.tuning.interval_us:
             suspected_after_us[sample.tuning.detector] = verdict.silence_us
             is_delayed = _is_delayed_by_pause(view, pair, sample, verdict)
-    return Reading(pair, sample, silence.length_us, suspected_after_us, cause, is_delayed=is_delayed)
+    return Reading(
+        pair,
+        sample,
+        silence.length_us,
+        suspected_after_us,
+        causes,
+        is_delayed=is_delayed,
+        uncounted_us=silence.uncounted_us,
+    )
+
+
+def _list_causes(verdict: ClassifiedSuspicion) -> list[SuspicionCause]:
+    return [] if verdict.cause in (None, SuspicionCause.FALSE) else [verdict.cause]
 
 
 def _is_delayed_by_pause(view: ClusterView, pair: NodePair, sample: PeerSample, verdict: ClassifiedSuspicion) -> bool:
@@ -180,36 +216,62 @@ def _find_suspicion(view: ClusterView, pair: NodePair, start_us: Micros, end_us:
     return None
 
 
-def find_outage_cause(view: ClusterView, pair: NodePair) -> SuspicionCause | None:
-    """Return what stops the peer's heartbeats at this moment, if anything."""
-    peer = view.nodes[pair.peer]
-    if peer.process in CAUSE_BY_OUTAGE:
-        return CAUSE_BY_OUTAGE[peer.process]
-    if partitioned_since(view, *pair) is not None:
-        return SuspicionCause.PARTITIONED
-    return None
-
-
-def find_present_cause(view: ClusterView, pair: NodePair, sample: PeerSample) -> SuspicionCause:
-    """Return the cause of the current silence. A suspicion outlasts its cause until the next heartbeat arrives."""
-    if cause := find_outage_cause(view, pair):
-        return cause
-    start_us = sample.lab_us - sample.silence_us
+def list_present_causes(view: ClusterView, pair: NodePair, sample: PeerSample) -> list[SuspicionCause]:
+    """Return the causes of the current silence. A suspicion outlasts its cause until the next heartbeat arrives."""
+    if causes := find_present_truth(view, *pair).causes:
+        return causes
+    start_us = sample.lab_us - sample.heartbeat_age_us
     if sample.silence_us == NO_HEARTBEAT:
         start_us = lab_us(view, view.nodes[pair.observer].since_us)
     elif sample.alive and not is_late(sample):
-        return SuspicionCause.FALSE
-    if verdict := _find_suspicion(view, pair, start_us, sample.lab_us):
-        return verdict.cause or SuspicionCause.FALSE
-    for outage in reversed(peer_outages(view, *pair)):
-        if not outage.ended_us or lab_us(view, outage.ended_us) > start_us:
-            return CAUSE_BY_OUTAGE[outage.kind]
-    return SuspicionCause.FALSE
+        return []
+    if causes := find_truth_during(view, *pair, start_us, sample.lab_us).causes:
+        return causes
+    verdict = _find_suspicion(view, pair, start_us, sample.lab_us)
+    return _list_causes(verdict) if verdict else []
+
+
+def has_wrong_clock(view: ClusterView, observer: NodeId, start_us: Micros, end_us: Micros) -> bool:
+    """Return whether the observer's clock jumped or drifted between two lab times, so its reading is not true time."""
+    periods = [(past.fault, past.ended_us) for past in view.past_faults]
+    periods += [(active.fault, view.now_us) for active in view.faults.values()]
+    for fault, until_us in periods:
+        if fault.kind not in CLOCK_FAULTS or observer not in fault.targets:
+            continue
+        began_us = lab_us(view, fault.at_us)
+        ended_us = lab_us(view, until_us)
+        if began_us > end_us or ended_us < start_us:
+            continue
+        # A skewed clock measures correctly, except across its jump and across the correction of that.
+        is_corrected = fault.id not in view.faults and ended_us <= end_us
+        if fault.kind == "drift" or began_us >= start_us or is_corrected:
+            return True
+    return False
+
+
+def describe_current_silence(view: ClusterView, observer: NodeId, sample: PeerSample) -> str:
+    """Return `silent 11.0 s`, which is true time, or `counted 5.3 s` if only a wrong clock's reading is known."""
+    age_us = sample.heartbeat_age_us
+    is_own_reading = has_wrong_clock(view, observer, sample.lab_us - age_us, sample.lab_us)
+    return f"counted {duration(sample.silence_us)}" if is_own_reading else f"silent {duration(age_us)}"
+
+
+def describe_length(view: ClusterView, reading: Reading) -> str:
+    """Return the whole length of the silence, as `3.0 s` or as `8.0 s by n1's clock`."""
+    observer = reading.pair.observer
+    length = duration(reading.length_us)
+    return f"{length} by {observer}'s clock" if has_wrong_clock(view, observer, *reading.period_us) else length
+
+
+def describe_age(view: ClusterView, reading: Reading) -> str:
+    """Return how long ago the silence ended or was last reported. Tenths of a second would flicker."""
+    age_us = lab_us(view, view.now_us) - reading.period_us[1]
+    return f"{age_us // SECOND} s ago" if age_us >= SECOND else "just now"
 
 
 def is_late(sample: PeerSample) -> bool:
     """Return whether a whole heartbeat is missing. Relaying often delays one by less than that."""
-    return sample.silence_us > 2 * sample.mean_us
+    return sample.heartbeat_age_us > 2 * sample.mean_us
 
 
 def is_suspended(view: ClusterView, pair: NodePair, sample: PeerSample) -> bool:
@@ -238,7 +300,7 @@ def list_disturbances(view: ClusterView, pair: NodePair, start_us: Micros, end_u
         if fault.kind not in _DISTURBING_FAULTS or set(pair).isdisjoint(fault.targets or pair):
             continue
         command = display_command(fault.text).replace(",".join(view.nodes), "all")
-        disturbance = Disturbance(command, lab_us(view, fault.at_us), lab_us(view, ended_us))
+        disturbance = Disturbance(command, lab_us(view, fault.at_us), lab_us(view, ended_us), fault.id in view.faults)
         if disturbance.began_us <= end_us and disturbance.ended_us >= start_us:
             found.append(disturbance)
     return found

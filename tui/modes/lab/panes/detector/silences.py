@@ -39,6 +39,7 @@ class SilenceSegment(NamedTuple):
     Attributes:
         silent_since_us: The arrival of the last heartbeat, moved later by any time that the observer spent paused.
         ends_at_sample: True if a sample ends the segment, false if a heartbeat does.
+        uncounted_us: How much later than the last heartbeat `silent_since_us` is.
     """
 
     start_us: Micros
@@ -46,6 +47,7 @@ class SilenceSegment(NamedTuple):
     silent_since_us: Micros
     sample: PeerSample
     ends_at_sample: bool
+    uncounted_us: Micros = 0
 
 
 class Conviction(NamedTuple):
@@ -58,11 +60,14 @@ class Conviction(NamedTuple):
 class Silence(NamedTuple):
     """The time from one heartbeat to the next. An ongoing silence ends at the last sample.
 
-    `convictions` has an entry for each detector that convicted the peer in this time.
+    Attributes:
+        convictions: An entry for each detector that convicted the peer in this time.
+        unsampled_us: The time from the last segment to the next heartbeat, as when the observer was paused then.
     """
 
     segments: tuple[SilenceSegment, ...]
     convictions: dict[str, Conviction]
+    unsampled_us: Micros = 0
 
     @property
     def start_us(self) -> Micros:
@@ -76,6 +81,11 @@ class Silence(NamedTuple):
     def length_us(self) -> Micros:
         """The length as the observer measured it, which excludes the observer's own pauses."""
         return self.end_us - self.segments[-1].silent_since_us
+
+    @property
+    def uncounted_us(self) -> Micros:
+        """The rest of the time between the two heartbeats."""
+        return self.segments[-1].uncounted_us + self.unsampled_us
 
 
 class PairHistory(NamedTuple):
@@ -99,10 +109,7 @@ def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = N
     if since_us is not None:
         samples = [sample for sample in samples if sample.lab_us >= since_us - SAMPLE_GAP_MAX_US] or samples[-1:]
     observer_outages = _to_lab_time(view, process_outages(view, pair.observer))
-    silences = [
-        Silence(segments, _find_convictions(segments)) for segments in _split_into_silences(samples, observer_outages)
-    ]
-    silences = _clear_spurious_convictions(view, pair, silences)
+    silences = _clear_spurious_convictions(view, pair, list(_split_into_silences(samples, observer_outages)))
     return PairHistory(samples, silences, _to_lab_time(view, peer_outages(view, *pair)), observer_outages)
 
 
@@ -164,7 +171,7 @@ def _clear_spurious_convictions(view: ClusterView, pair: NodePair, silences: lis
             )
         )
 
-    return [Silence(silence.segments, {}) if is_unconfirmed(silence) else silence for silence in silences]
+    return [silence._replace(convictions={}) if is_unconfirmed(silence) else silence for silence in silences]
 
 
 def _to_lab_time(view: ClusterView, outages: Sequence[Outage]) -> list[Outage]:
@@ -174,35 +181,42 @@ def _to_lab_time(view: ClusterView, outages: Sequence[Outage]) -> list[Outage]:
     ]
 
 
-def _split_into_silences(
-    samples: Sequence[PeerSample], observer_outages: Sequence[Outage]
-) -> Iterator[tuple[SilenceSegment, ...]]:
-    """Yield the segments of each silence. A new silence begins at each heartbeat and each restart of the observer."""
+def _split_into_silences(samples: Sequence[PeerSample], observer_outages: Sequence[Outage]) -> Iterator[Silence]:
+    """Yield each silence. A new one begins at each heartbeat and each restart of the observer."""
     segments: list[SilenceSegment] = []
     previous: PeerSample | None = None
     for sample in samples:
+        is_same_process = previous is not None and sample.epoch == previous.epoch
         is_continuous = previous is not None and _is_continuous(previous, sample, observer_outages)
-        if previous is not None and is_continuous and sample.arrivals_us:
+        unsampled_us = 0
+        if previous is not None and is_same_process and sample.arrivals_us:
             end_us = max(previous.lab_us, sample.arrivals_us[0])
-            segments.append(
-                SilenceSegment(previous.lab_us, end_us, previous.lab_us - previous.silence_us, previous, False)
-            )
-        is_new_silence = previous is None or sample.epoch != previous.epoch or sample.arrivals_us
-        if segments and is_new_silence:
-            yield tuple(segments)
+            if is_continuous:
+                since_us = previous.lab_us - previous.silence_us
+                segments.append(
+                    SilenceSegment(previous.lab_us, end_us, since_us, previous, False, previous.uncounted_us)
+                )
+            elif find_overlapping_outage(observer_outages, previous.lab_us, sample.lab_us):
+                unsampled_us = end_us - previous.lab_us
+        if segments and (sample.arrivals_us or not is_same_process):
+            yield _build_silence(segments, unsampled_us)
             segments = []
-        for start_us, end_us in zip(sample.arrivals_us, sample.arrivals_us[1:], strict=False):
-            yield (SilenceSegment(start_us, end_us, start_us, sample, False),)
+        for start_us, end_us in pairwise(sample.arrivals_us):
+            yield _build_silence([SilenceSegment(start_us, end_us, start_us, sample, False)])
         if sample.silence_us != NO_HEARTBEAT:
-            silent_since_us = sample.lab_us - sample.silence_us
+            since_us = sample.lab_us - sample.silence_us
             if sample.arrivals_us:
-                start_us = silent_since_us
+                start_us = since_us
             else:
                 start_us = previous.lab_us if previous is not None and is_continuous else sample.lab_us
-            segments.append(SilenceSegment(start_us, sample.lab_us, silent_since_us, sample, True))
+            segments.append(SilenceSegment(start_us, sample.lab_us, since_us, sample, True, sample.uncounted_us))
         previous = sample
     if segments:
-        yield tuple(segments)
+        yield _build_silence(segments)
+
+
+def _build_silence(segments: Sequence[SilenceSegment], unsampled_us: Micros = 0) -> Silence:
+    return Silence(tuple(segments), _find_convictions(segments), unsampled_us)
 
 
 def _is_continuous(previous: PeerSample, sample: PeerSample, observer_outages: Sequence[Outage]) -> bool:

@@ -100,7 +100,7 @@ def test_chart_holds_the_whole_episode_until_the_next(pause_ms):
 
     early, late = (dashboard_after_pause(pause_ms, later_ms, "detector") for later_ms in (2000, 90_000))
     assert "─█PAUSED (ALIVE)" in line_with(drawn(late), "n2 state")
-    for row in ("n2 state", "▸akka", "heartbeats"):
+    for row in ("n2 state", "*akka", "heartbeats"):
         assert line_with(drawn(late), row) == line_with(drawn(early), row)
     assert "88.0 s ago" in line_with(drawn(late), "lab time")
     assert "−90 s" in line_with(drawn(late), "lab time")

@@ -29,9 +29,9 @@ def test_bars_start_at_each_conviction_and_at_the_pause(nodes: int, height: int)
     lanes = {row[: chart.LABEL_WIDTH].strip(): row for row in rows}
     now_column = chart.LABEL_WIDTH + 79
     columns_ago = {
-        name: now_column - lanes[name].index("█") for name in ("n2 state", "▸akka", "normal", "timeout", "cassandra")
+        name: now_column - lanes[name].index("█") for name in ("n2 state", "*akka", "normal", "timeout", "cassandra")
     }
-    assert columns_ago == {"n2 state": 30, "▸akka": 26, "normal": 26, "timeout": 20, "cassandra": 12}
+    assert columns_ago == {"n2 state": 30, "*akka": 26, "normal": 26, "timeout": 20, "cassandra": 12}
 
 
 def test_curve_crosses_the_threshold_line_where_its_bar_starts() -> None:
@@ -67,7 +67,7 @@ def test_period_without_the_observer_is_hatched() -> None:
 
 def test_conviction_of_a_running_peer_is_called_a_false_suspicion() -> None:
     view = view_of([report(1000, 100, [100]), conviction(1306), report(1500, 50, [50])])
-    assert plain_text.describe_phi_chart(view)[3].startswith("False suspicion: n2 was running and silent for 550")
+    assert plain_text.describe_phi_chart(view)[3].startswith("False suspicion: n2 was running, and silent for 550")
 
 
 def test_description_separates_the_deciding_detector_from_the_others() -> None:
@@ -88,7 +88,7 @@ def test_plain_text_has_the_values_of_the_chart() -> None:
         "Time without a heartbeat until suspicion: akka 406 milliseconds, normal 418 milliseconds, "
         "timeout 1.0 seconds, "
         "cassandra 1.8 seconds.",
-        "n2 is paused (alive) and has been silent for 3.0 seconds. Suspected by akka after 406 milliseconds. "
+        "n2 is paused, and has been silent for 3.0 seconds. Suspected by akka after 406 milliseconds. "
         "Would suspect after: normal 418 milliseconds, timeout 1.0 seconds, cassandra 1.8 seconds.",
         "Settings: detector akka, threshold 8, acceptable-pause 150 milliseconds, timeout 1 second, fanout 3, "
         "interval 100 milliseconds.",

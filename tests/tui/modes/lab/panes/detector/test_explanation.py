@@ -39,8 +39,9 @@ def test_other_detector_notices_a_crash_sooner_only_if_its_limit_is_shorter(acti
         sample,
         silence_us=2 * SECOND,
         suspected_after_us={"akka": phi_ms * MS, "timeout": SECOND},
-        cause=SuspicionCause.CRASHED,
+        causes=[SuspicionCause.CRASHED],
         ended_us=sample.lab_us,
     )
-    text, _ = explain_reading(healthy(), reading)
-    assert text == f"n2 was down, and silent for 2.0 s. n1 suspected it until its next heartbeat. {comparison}"
+    outage, remark = explain_reading(healthy(), reading).sentences
+    assert outage == "n2 was down, and silent for 2.0 s. n1 suspected it until its next heartbeat."
+    assert remark == comparison

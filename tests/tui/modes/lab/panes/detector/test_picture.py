@@ -15,7 +15,7 @@ from tests.marks import slow_except
 from tests.tui.builders import ui_state
 from tests.tui.row_text import line_with, lines
 from tests.tui.simulated_lab import SimulatedLab
-from tui.modes.lab.panes.detector import chart, description, picture
+from tui.modes.lab.panes.detector import chart, description, learning, picture
 
 pytestmark = pytest.mark.exhaustive
 
@@ -26,6 +26,14 @@ N2_AT_N1 = ui_state(screen="detector", observer_node="n1", selected_node="n2")
 def read_screen(lab, ui=AUTO):
     rows = [*picture.rows(lab.view, ui, 80, 18), *description.rows(lab.view, ui, 80, 2)]
     return " ".join(" ".join(lines(rows)).split())
+
+
+def read_learning(lab, ui=AUTO):
+    return " ".join(" ".join(lines(learning.rows(lab.view, ui, 78, 16))).split())
+
+
+def list_cursor_texts(rows):
+    return [text for row in rows for text, style in row if style == "cursor"]
 
 
 def read_limit_ms(screen):
@@ -85,7 +93,7 @@ def test_limit_and_tally_match_the_detectors_under_overlapping_faults(detector, 
     phi = "akka" if detector == "timeout" else detector
     for kind in ("false", "pause", "true"):
         assert alarms[kind, "timeout"]
-        assert f"{kind} alarms {alarms[kind, phi]} {alarms[kind, 'timeout']} " in read_screen(lab)
+        assert f"{kind} alarms {alarms[kind, phi]} {alarms[kind, 'timeout']} " in read_learning(lab)
     assert titles.keys() >= {"TRUSTS", "SUSPECTS", "SUSPECTED"}
 
 
@@ -101,7 +109,8 @@ def test_limit_and_tally_match_the_detectors_under_overlapping_faults(detector, 
         ("partition n1 > n2", 2, ["WHY n2 TRUSTS n1", "from n1 to n2 is blocked, but other nodes relay"]),
         ("partition n3 > n2", 2, ["WHY n2 TRUSTS n1", "from n3 to n2 is blocked, but other nodes relay"]),
         ("skew n1 5s", 2, ["False alarm", "under skew n1 +5s"]),
-        ("loss all 70%", 3, ["False alarm", "under loss all 70%", "fewer false alarms: timeout"]),
+        ("loss all 70%", 3, ["False alarm", "under loss all 70%"]),
+        ("loss n2 100%", 3, ["SUSPECTED ✓ unreachable", "n1 is right to suspect it"]),
     ],
 )
 def test_screen_explains_a_fault(command, seconds, texts):
@@ -117,11 +126,96 @@ def test_chart_widens_to_keep_the_start_of_an_outage():
     assert "•" in line_with(chart.rows(lab.view, AUTO, 78, 16), "heartbeats")
 
 
+def test_tally_names_the_detector_with_fewer_false_alarms():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("loss all 70%", 3)
+    assert "fewer false alarms: timeout" in read_learning(lab)
+
+
+def test_curve_rises_with_the_silence_at_80x24():
+    lab = SimulatedLab(1)
+    tips = []  # the row of the curve's tip, and the level beside it
+
+    def find_tip(host):
+        screen = lines(picture.rows(lab.view, N2_AT_N1, 80, 18))
+        if host.node == "n1":
+            y = next(y for y, line in enumerate(screen) if "●" in line)
+            threshold_y = next(y for y, line in enumerate(screen) if "threshold 8" in line)
+            level = float(re.search(r"φ is ([\d.]+)", screen[y])[1])
+            assert (level >= 8) != host.replica.detector.alive("n2")
+            assert (y <= threshold_y) == (level >= 8)
+            tips.append(y)
+
+    lab.on_report = find_tip
+    lab.run("crash n2", 1)
+    assert tips == sorted(tips, reverse=True)
+    assert len(set(tips)) >= 3
+
+
+@pytest.mark.parametrize("order", [("isolate n2", "pause n2 15s"), ("pause n2 15s", "isolate n2")])
+def test_suspicion_of_an_unreachable_node_is_right_even_if_it_is_also_paused(order):
+    lab = SimulatedLab(1, nodes=3)
+    for command in order:
+        lab.run(command, 2)
+    screen = read_screen(lab)
+    assert "SUSPECTED ✓ unreachable" in screen
+    assert "n2 is unreachable, and also paused, so n1 is right to suspect it" in screen
+    assert "wrong" not in screen
+
+
+def test_no_setting_is_advised_for_the_pause_of_an_isolated_node():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("pause n2 2s", 0)
+    lab.run("isolate n2 for 2s", 4)
+    screen = read_screen(lab)
+    assert "n2 was unreachable and paused" in screen
+    assert "tolerates it" not in screen
+
+
+def test_paused_follower_is_seen_from_its_own_side_of_a_partition():
+    lab = SimulatedLab(1)
+    lab.run("partition n1,n2 | n3,n4,n5", 2)
+    lab.run("pause n4 10s", 2)
+    assert "n4 is only paused, but n3 suspects it" in read_screen(lab)
+
+
+@pytest.mark.parametrize("later_s", [3, 40])  # the view keeps heartbeats for 30 s
+def test_silence_is_true_time_and_says_what_the_observer_does_not_count(later_s):
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("crash n2", 2)
+    lab.run("pause n1 6s", 6 + later_s)
+    screen = read_screen(lab, N2_AT_N1)
+    for pattern in (r"silent (\S+) s", r"silent for (\S+) s", r"Of the (\S+) s of silence"):
+        # The last heartbeat and the last report are each up to one gossip round old.
+        assert float(re.search(pattern, screen)[1]) == pytest.approx(8 + later_s, abs=0.15)
+    assert "6.0 s not counted" in screen
+    assert "n1 does not count 6.0 s: it was paused itself" in screen
+
+
+def test_false_alarm_under_an_ended_fault_has_its_age_and_no_advice_to_heal():
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("loss n3 70% for 6s", 8)
+    lab.run("latency n1 > n2 1ms", 2)
+    screen = read_screen(lab)
+    assert re.search(r"False alarm [4-9] s ago: n\d was running, .* under loss n3 70% for 6s, now ended", screen)
+    assert "heal" not in screen
+
+
+@pytest.mark.parametrize("pane", [picture, chart])
+@pytest.mark.parametrize("selected", ["n1", "n2", "n3"])
+def test_only_the_selected_node_looks_like_the_cursor(pane, selected):
+    lab = SimulatedLab(1, nodes=3)
+    lab.run("pause n3 10s", 2)
+    rows = pane.rows(lab.view, ui_state(screen="detector", selected_node=selected), 78, 16)
+    is_named = pane is picture or selected != "n2"  # the chart names only its pair
+    assert list_cursor_texts(rows) == ([f"▸{selected}"] if is_named else [])
+
+
 def test_history_shows_the_limit_grow_and_shrink():
     lab = SimulatedLab(1, nodes=3)
     lab.run("loss all 60%", 30)
     lab.run("heal", 110)
-    *area, faults = lines(picture.rows(lab.view, N2_AT_N1, 80, 18))[-4:]
+    *area, faults = lines(learning.rows(lab.view, N2_AT_N1, 80, 5))[-4:]
     heights = [sum(row.ljust(80)[x] in "▁▂▃▄▅▆▇█" for row in area) for x in range(31)]
     first, *between, last = filter(None, heights)
     assert first == last < max(between)
@@ -144,8 +238,11 @@ def test_late_suspicion_names_the_pause_that_delayed_it():
     lab.run("crash n2", 0.2)
     lab.run("pause n1 1s", 20)
     screen = read_screen(lab, N2_AT_N1)
-    delay_ms = int(re.search(r"SUSPECTED at (\d+) ms", screen)[1]) - read_limit_ms(screen)
-    assert f"n1's own pause delayed the suspicion by {delay_ms} ms." in screen
+    assert int(re.search(r"SUSPECTED at (\d+) ms", screen)[1]) > read_limit_ms(screen) + 100
+    assert "n1 does not count 1.0 s: it was paused itself" in screen
+    assert "After a pause, n1 waits for late heartbeats." in " ".join(
+        lines(description.rows(lab.view, N2_AT_N1, 200, 2))
+    )
 
 
 def test_suspicion_under_new_settings_is_not_blamed_on_an_earlier_pause():
@@ -162,7 +259,8 @@ def test_silence_on_a_drifting_clock_is_labeled():
     lab.run("crash n2", 3)
     screen = read_screen(lab, N2_AT_N1)
     assert "n1's clock runs at 2×" in screen
-    assert float(re.search(r"silent for (\S+) s", screen)[1]) > 5
+    assert float(re.search(r"n1 counted (\S+) s", screen)[1]) > 5
+    assert "silent" not in screen
     assert "clock runs" not in read_screen(lab, ui_state(screen="detector", observer_node="n3", selected_node="n2"))
 
 
@@ -175,9 +273,11 @@ def test_restarted_observer_shows_its_grace_period():
     assert "SUSPECTED ✓ crashed" in read_screen(lab)
 
 
-def test_suspects_that_do_not_fit_are_named_and_every_size_fits():
-    lab = SimulatedLab(1, nodes=9)
-    lab.run("crash n8,n9", 2)
-    assert "and 5 more, of which 2 SUSPECTED: n8 and n9" in read_screen(lab, N2_AT_N1)
+def test_suspects_come_first_and_every_size_fits():
+    lab = SimulatedLab(1, nodes=13)
+    lab.run("crash n8,n9,n10,n11,n12,n13", 2)
+    names = [line.split()[0] for line in lines(picture.rows(lab.view, N2_AT_N1, 80, 18))[1:6]]
+    assert names == ["n8", "n9", "n10", "n11", "▸n2"]
+    assert "and 7 more, of which 2 SUSPECTED: n12 and n13" in read_screen(lab, N2_AT_N1)
     for height in range(5, 50):
         assert "usual gap +" in line_with(picture.rows(lab.view, AUTO, 51 + height, height), "limit")
