@@ -1,4 +1,8 @@
-"""Formats durations for display."""
+"""Formats durations for people. Commands and JSON keep their exact values, and do not use this module.
+
+A duration is rounded by `format_duration`. Only a setting, or a figure that the reader must add to or compare with
+another, uses `format_precise_duration`.
+"""
 
 # allow-file(prose): converts the units in finished text for display
 
@@ -7,24 +11,34 @@ from __future__ import annotations
 import re
 
 _LONG_MILLISECONDS = re.compile(r"\b(\d{4,}) ms\b")
+_PRECISE_MS_MAX = 10_000  # a fifth digit would be hard to read, and would not fit the columns of tables
+
+
+def round_to_ms(duration_us: int) -> int:
+    return (duration_us + 500) // 1_000
 
 
 def format_duration(duration_us: int) -> str:
-    """Format a duration as `420 ms` or `3.2 s`."""
-    return f"{duration_us / 1000:.0f} ms" if duration_us < 1_000_000 else f"{duration_us / 1_000_000:.1f} s"
-
-
-def format_elapsed(span_us: int) -> str:
-    """Format a duration as a clock would, rounded down: `420 ms`, `3.2 s`, `1:45`, `2:03:10`."""
-    if span_us < 1_000_000:
-        return f"{max(0, span_us) // 1_000} ms"
-    if span_us < 100_000_000:
-        # Truncate: 99.96 s must not read 100.0 s beside a clock that shows 1:39.
-        tenths = span_us // 100_000
+    """Format a duration as `420 ms`, `3.2 s`, `1:45` or `2:03:10`. A negative duration is `0 ms`."""
+    duration_ms = round_to_ms(max(0, duration_us))
+    if duration_ms < 1_000:
+        return f"{duration_ms} ms"
+    tenths = (duration_us + 50_000) // 100_000
+    if tenths < 1_000:
         return f"{tenths // 10}.{tenths % 10} s"
-    minutes, seconds = divmod(span_us // 1_000_000, 60)
+    minutes, seconds = divmod(tenths // 10, 60)  # rounded down, like the clock beside it
     hours, minutes = divmod(minutes, 60)
     return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
+
+
+def format_precise_duration(duration_us: int) -> str:
+    """Format a duration as `format_duration` does, unless that would lose milliseconds: `0.5 ms`, `1168 ms`."""
+    if 0 < duration_us < 1_000:
+        return f"{duration_us / 1_000:g} ms"
+    duration_ms = round_to_ms(duration_us)
+    if duration_ms % 100 and duration_ms < _PRECISE_MS_MAX:
+        return f"{duration_ms} ms"
+    return format_duration(duration_us)
 
 
 def format_minutes(seconds: float) -> str:

@@ -41,7 +41,7 @@ def headline_number(run: RunView, definition: HeadlineNumber) -> float | None:
 
 
 def format_headline_number(run: RunView, definition: HeadlineNumber) -> str:
-    """Return the headline number as the picture and the captions show it: "4 995", "8.7" or "?"."""
+    """Return the headline number as the picture and the captions show it: "4,995", "8.7" or "?"."""
     number = headline_number(run, definition)
     is_inconclusive = run.is_over and (run.outcome is None or run.outcome.verdict not in ("FAIL", "PASS"))
     return UNKNOWN_NUMBER if number is None or is_inconclusive else _format_with_digit_groups(number)
@@ -125,8 +125,8 @@ def due_captions(run: RunView, demo: DemoSpec) -> tuple[Caption, ...]:
 
 
 def _format_with_digit_groups(number: float) -> str:
-    """Format a number as the incident specs do: 12 345, or 8.7."""
-    return (f"{number:,}" if isinstance(number, int) else f"{number:,.1f}").replace(",", " ")
+    """Format a number as the incident specs do: 12,345, or 8.7."""
+    return f"{number:,}" if isinstance(number, int) else f"{number:,.1f}"
 
 
 def _trigger_time_ns(run: RunView, caption: Caption, headline_value: float) -> int | None:

@@ -8,7 +8,7 @@ from cluster.core.types import SECOND
 from cluster.session.recording import Recording
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
-from cluster.text.durations import format_elapsed
+from cluster.text.durations import format_duration
 from tests.cluster.telemetry.run_story.test_builder import read
 from tests.e2e.cli_process import faultline
 from tui.cli.lab.summary import describe_outages
@@ -36,5 +36,5 @@ def test_real_run_has_one_figure(runtime, tmp_path):
     (entry,) = (entry for entry in view.story.entries if entry.faults == (1,) and entry.kind == "fault")
     fault_us = sum(effect.duration_us for effect in entry.effects if effect.outage_count)
     assert view.impact.tallies[1].total.outage_us == fault_us >= service.longest_outage_us
-    assert summarize_outcome(view, list_faults(view)[1]).wordings[0] == f"{format_elapsed(fault_us)} outage"
-    assert any(format_elapsed(fault_us) in line for line in read(view)[view.story.entries.index(entry) - 1])
+    assert summarize_outcome(view, list_faults(view)[1]).wordings[0] == f"{format_duration(fault_us)} outage"
+    assert any(format_duration(fault_us) in line for line in read(view)[view.story.entries.index(entry) - 1])

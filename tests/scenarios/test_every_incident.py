@@ -311,7 +311,7 @@ def test_wrong_fix_violates_the_rule_that_it_claims(card: IncidentSpec, fix: Ans
         pytest.param(
             "rate-limit-bypass",
             ("limiter=local_fifth", "carol=pinned"),
-            "uses one gateway, and gets only 200 of her 1 000",
+            "uses one gateway, and gets only 200 of her 1,000",
             marks=pytest.mark.exhaustive,
         ),
         pytest.param(

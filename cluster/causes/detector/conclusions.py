@@ -11,7 +11,6 @@ from cluster.causes.detector.state import detector_at, silence_limit_us
 from cluster.causes.detector.suspicions import find_restart, registers_heartbeat
 from cluster.causes.gossip.claims import HeartbeatProduced
 from cluster.causes.gossip.heartbeats import new_heartbeat_in, trace_relay_path
-from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.hindrances import Conditions
 from cluster.causes.silence import faults_on
 from cluster.causes.trace import RunTrace
@@ -21,6 +20,7 @@ from cluster.core.raft.ready import ProcessResumed
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.input_kinds import TRACE_STARTED
 from cluster.telemetry.turns import Turn
+from cluster.text.durations import format_duration, format_precise_duration
 
 
 def conclude_suspicion(trace: RunTrace, chain: Sequence[Claim]) -> Cause:
@@ -109,8 +109,8 @@ def _explain_tolerance(trace: RunTrace, reading: PhiReading, *, is_paused: bool)
     if reading.silence_us >= reading.limit_us:
         return "it has not checked φ since the silence reached the limit"
     period = "since its startup grace period" if reading.phi is None else "at its last check"
-    limit = format_duration(reading.limit_us)
-    silence = format_duration(reading.silence_us)
+    limit = format_precise_duration(reading.limit_us)
+    silence = format_precise_duration(reading.silence_us)
     return f"{restart}the silence {period}, {silence}, was below the limit of {limit}{clock}"
 
 

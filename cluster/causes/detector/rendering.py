@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.causes.detector import claims
-from cluster.causes.gossip.rendering import format_duration, format_nodes, format_source
+from cluster.causes.gossip.rendering import format_nodes, format_source
 from cluster.causes.rendering import render
 from cluster.core.detect.phi import PHI_TENTHS_MAX
+from cluster.text.durations import format_duration, format_precise_duration
 from cluster.text.phrases import format_count
 
 
@@ -34,8 +35,8 @@ def _render_suspicion_ended(claim: claims.SuspicionEnded) -> str:
 
 @render.register
 def _render_phi_reading(claim: claims.PhiReading) -> str:
-    silence = format_duration(claim.silence_us)
-    limit = format_duration(claim.limit_us)
+    silence = format_precise_duration(claim.silence_us)
+    limit = format_precise_duration(claim.limit_us)
     if claim.grace_us:
         level = "no heartbeat yet"
     elif claim.phi is None:
@@ -60,11 +61,12 @@ def _render_phi_reading(claim: claims.PhiReading) -> str:
 
 @render.register
 def _render_arrival_statistics(claim: claims.ArrivalStatistics) -> str:
-    deviation = format_duration(claim.std_us)
+    deviation = format_precise_duration(claim.std_us)
     if claim.effective_std_us != claim.std_us:
-        deviation += f" (raised to the minimum, {format_duration(claim.effective_std_us)})"
-    window = f"mean {format_duration(claim.mean_us)}, deviation {deviation}, {format_count(claim.samples, 'sample')}"
-    pause = f"acceptable pause {format_duration(claim.acceptable_pause_us)}"
+        deviation += f" (raised to the minimum, {format_precise_duration(claim.effective_std_us)})"
+    mean = format_precise_duration(claim.mean_us)
+    window = f"mean {mean}, deviation {deviation}, {format_count(claim.samples, 'sample')}"
+    pause = f"acceptable pause {format_precise_duration(claim.acceptable_pause_us)}"
     return f"{claim.subject}'s heartbeat intervals at {claim.node}: {window}; {pause}"
 
 
@@ -94,14 +96,14 @@ def _render_suspects(claim: claims.Suspects) -> str:
 def format_phi_table(rows: Sequence[tuple[claims.PhiReading, claims.ArrivalStatistics]]) -> list[str]:
     """Return the lines of `show NODE phi`: the settings, then one line for each monitored node."""
     first, first_window = rows[0]
-    pause = format_duration(first_window.acceptable_pause_us)
+    pause = format_precise_duration(first_window.acceptable_pause_us)
     lines = [
         f"detector {first.detector}, threshold {first.threshold:g}, acceptable pause {pause}; as of step {first.step}",
         f"{'node':<5}{'φ':>6}{'silence':>9}{'limit':>9}{'mean':>9}{'deviation':>11}{'samples':>9}  status",
     ]
     for reading, window in rows:
         silence, limit, mean, deviation = map(
-            format_duration, (reading.silence_us, reading.limit_us, window.mean_us, window.std_us)
+            format_precise_duration, (reading.silence_us, reading.limit_us, window.mean_us, window.std_us)
         )
         figures = f"{format_phi(reading.phi):>6}{silence:>9}{limit:>9}{mean:>9}{deviation:>11}{window.samples:>9}"
         status = "no heartbeat yet" if reading.phi is None else "up"

@@ -8,10 +8,10 @@ from itertools import takewhile
 from cluster.causes.blockers import Cause, describe_blockers, find_blockers
 from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.gossip.claims import RumourArrival, RumourCoverage, RumourRelayed, RumourStarted
-from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.gossip.rumours import matching_rumours
 from cluster.causes.hindrances import Conditions
 from cluster.causes.trace import RunTrace
+from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 
 

@@ -11,16 +11,12 @@ from typing import Final
 
 from cluster.causes.gossip import claims
 from cluster.causes.rendering import describe_losses, render
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.core.types import NodeId
+from cluster.text.durations import format_duration, format_precise_duration
 from cluster.text.escaping import escape_controls
 from cluster.text.phrases import format_count, join_words
 
 _NODES_NAMED_MAX: Final = 8
-
-
-def format_duration(duration_us: Micros) -> str:
-    """Format a duration, such as `412 ms` or `3.05 s`."""
-    return f"{duration_us // MS} ms" if duration_us < SECOND else f"{duration_us / SECOND:.2f} s"
 
 
 def format_nodes(nodes: Sequence[NodeId]) -> str:
@@ -39,10 +35,10 @@ def format_source(sender: NodeId, message_id: int) -> str:
 @render.register
 def _render_settings_applied(claim: claims.SettingsApplied) -> str:
     if claim.detector == "timeout":
-        limits = f"timeout {format_duration(claim.timeout_us)}"
+        limits = f"timeout {format_precise_duration(claim.timeout_us)}"
     else:
-        limits = f"threshold {claim.threshold:g}, acceptable pause {format_duration(claim.acceptable_pause_us)}"
-    gossip = f"fanout {claim.fanout}, interval {format_duration(claim.interval_us)}"
+        limits = f"threshold {claim.threshold:g}, acceptable pause {format_precise_duration(claim.acceptable_pause_us)}"
+    gossip = f"fanout {claim.fanout}, interval {format_precise_duration(claim.interval_us)}"
     return f"{claim.node} applies new settings: detector {claim.detector}, {limits}, {gossip}"
 
 

@@ -11,7 +11,6 @@ from functools import partial
 from typing import Final
 
 from cluster.causes.blockers import Blocker, Cause, Hindrance, Wait, describe_blockers, find_blockers
-from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.hindrances import Conditions, measure_delay_us, weigh_places
 from cluster.causes.raft.leader_loss import ELECTION_TIMEOUT_US, measure_timeout_us
 from cluster.causes.raft.leader_terms import list_candidacies
@@ -24,6 +23,7 @@ from cluster.core.raft.messages import RequestVote, RequestVoteResponse
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.turns import LostMessage, Turn
+from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count, join_words
 
 _VOTING_US: Final[Micros] = 50 * MS  # a healthy election takes a few milliseconds, even on a busy machine

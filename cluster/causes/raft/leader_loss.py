@@ -22,7 +22,6 @@ from cluster.causes.blockers import (
     find_blockers,
 )
 from cluster.causes.fault_periods import FOREVER_US
-from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.hindrances import Conditions
 from cluster.causes.raft.leader_terms import LeaderTerm, TermEnd, find_newest_term, list_candidacies, list_voters
 from cluster.causes.raft.summaries import build_raft_effects, is_election_timeout
@@ -38,6 +37,7 @@ from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.turns import Turn
+from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
 
 # The trace has no settings. Where it shows no timeout either, the longest default one stands in.

@@ -19,7 +19,6 @@ from cluster.causes.blockers import (
     find_blockers,
 )
 from cluster.causes.claims import Lack, Outage
-from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.hindrances import Conditions
 from cluster.causes.raft.failed_elections import Elections, describe_no_majority, find_lost_majority
 from cluster.causes.raft.leader_loss import ELECTION_TIMEOUT_US, explain_lost_leader
@@ -34,6 +33,7 @@ from cluster.causes.trace import RunTrace
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, Micros
 from cluster.telemetry.turns import Turn
+from cluster.text.durations import format_duration
 
 
 def conclude_missing_leader(trace: RunTrace, outage: Outage) -> Cause:

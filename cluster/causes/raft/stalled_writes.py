@@ -11,7 +11,6 @@ from cluster.causes.blockers import (
     find_blockers,
 )
 from cluster.causes.claims import Outage
-from cluster.causes.gossip.rendering import format_duration
 from cluster.causes.hindrances import Conditions
 from cluster.causes.raft.acknowledgements import explain_missing_acks
 from cluster.causes.raft.leader_terms import (
@@ -32,6 +31,7 @@ from cluster.core.kv.ops import Get
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.turns import Turn
+from cluster.text.durations import format_duration
 
 # A healthy cluster commits an entry, and a busy one the next, in a small part of this time.
 STALL_MIN_US: Final[Micros] = 100 * MS

@@ -27,11 +27,12 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.logs.liveness.history import History
 from cluster.external.logs.liveness.model import LAST_PERIOD_US, Ending, Finding
 from cluster.external.logs.liveness.search import find_stall
-from cluster.external.logs.liveness.wording import Wording, format_seconds, word_finding, word_unexplained
+from cluster.external.logs.liveness.wording import Wording, word_finding, word_unexplained
 from cluster.external.logs.mistakes import MistakeFinder
 from cluster.external.logs.reading import LogLine
 from cluster.external.states.node_states import build_violation_event
 from cluster.telemetry.server_names import substitute_names
+from cluster.text.durations import format_duration
 from cluster.text.event_phrases import format_election
 from cluster.text.plaintext import mask_controls
 
@@ -343,7 +344,7 @@ class Journal:
         )
 
     def _format_age(self, line: StoryLine) -> str:
-        return format_seconds(self._find_age_us(line.at_us))
+        return format_duration(self._find_age_us(line.at_us))
 
     def _find_age_us(self, number: int) -> Micros:
         if self._start_us is None:

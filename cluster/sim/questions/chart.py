@@ -14,10 +14,9 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros, sorted_by_number
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.observation import Observation, Period
 from cluster.sim.questions.table import Row, draw_table
-from cluster.text.durations import format_elapsed
+from cluster.text.durations import format_duration, format_precise_duration
 from cluster.text.phrases import format_count
 
 _TEXT_WIDTH = 78
@@ -125,7 +124,7 @@ def _list_fault_bars(seen: Observation, answer: Answer) -> list[_Bar]:
         labels: tuple[str, ...] = (period.text, period.text.split()[0])
         if period.start_us < period.end_us < answer.end_us:
             length_us = period.end_us - period.start_us - answer.startup_us
-            labels = (f"{period.text} for {format_duration(max(0, length_us))}", *labels)
+            labels = (f"{period.text} for {format_precise_duration(max(0, length_us))}", *labels)
         bars.append(_Bar(period.start_us, period.end_us, labels, "accent"))
     return bars
 
@@ -137,7 +136,7 @@ def _list_lanes(seen: Observation, answer: Answer) -> dict[str, _Lane]:
 
     def total(name: str, periods: list[Period]) -> str:
         """Return the figure that the sentence and the table have for this lane."""
-        figure = format_elapsed(m.measure(seen, answer.end_us).get(name, 0))
+        figure = format_duration(m.measure(seen, answer.end_us).get(name, 0))
         if m.is_unfinished(seen, name, answer.end_us):
             figure = f"at least {figure}"
         return f"{figure} in all" if len(clip(periods)) > 1 else figure
@@ -295,7 +294,7 @@ def _draw_axis(answer: Answer, cell_count: int) -> Row:
     wide_enough = (step_us for step_us in _TICK_STEPS_US if step_us * cell_count >= _TICK_SPACING_MIN * length_us)
     axis = ""
     for offset_us in range(0, length_us, next(wide_enough, length_us)):
-        label = f"┼ +{format_duration(offset_us)} " if offset_us else "┼ 0 "
+        label = f"┼ +{format_precise_duration(offset_us)} " if offset_us else "┼ 0 "
         cell = _find_cell(answer.start_us + offset_us, answer, cell_count)
         if cell + len(label) <= cell_count:
             axis = axis.ljust(cell, "─") + label

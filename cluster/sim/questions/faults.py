@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cluster.causes.trace import RunTrace
 from cluster.commands import display_command, model, parse
 from cluster.core.errors import UsageError
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.core.types import Micros, NodeId
 from cluster.sim.branch import Branch
 from cluster.telemetry.events import FaultBegan, FaultEnded
 
@@ -119,12 +119,3 @@ def _select(faults: list[RunFault], step: int, fault_id: int) -> RunFault | None
         if fault.step <= step:
             return fault
     return faults[0] if faults else None
-
-
-def format_duration(duration_us: Micros) -> str:
-    """Round a duration for a sentence: `180 ms`, `2 s`, `2.35 s`."""
-    if duration_us < MS:
-        return f"{duration_us / MS:g} ms"
-    if duration_us < SECOND:
-        return f"{round(duration_us / MS)} ms"
-    return f"{round(duration_us / SECOND, 2):g} s"

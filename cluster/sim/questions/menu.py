@@ -11,9 +11,10 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.branch import Branch
 from cluster.sim.overrides import format_action
-from cluster.sim.questions.faults import RunFault, find_fault, format_duration, list_planned_faults
+from cluster.sim.questions.faults import RunFault, find_fault, list_planned_faults
 from cluster.sim.questions.period import find_rumor, outlasts_run
 from cluster.sim.questions.question import describe_change, find_startup_us
+from cluster.text.durations import format_precise_duration
 
 # By default, these are below the election timeout, within its range, and long enough for a suspicion.
 _SHORT_DURATIONS_US = (100 * MS, 200 * MS, SECOND)
@@ -54,7 +55,8 @@ def build_menu(branch: Branch, step: int, message_id: int = 0) -> Menu:
         choices.append(offer(DropFault(fault.id)))
         if fault.duration_us:
             length_us = fault.duration_us - find_startup_us(branch.setup, fault)
-            heading += ", until the run ends" if outlasts_run(branch, fault) else f" for {format_duration(length_us)}"
+            length = format_precise_duration(length_us)
+            heading += ", until the run ends" if outlasts_run(branch, fault) else f" for {length}"
             choices += [offer(ResizeFault(fault.id, duration_us)) for duration_us in _choose_durations(length_us)]
             choices.append(Choice("with another duration …", f"what if fault {fault.id} lasts ", is_incomplete=True))
         for other in _list_overlapping(branch, fault):

@@ -9,14 +9,13 @@ from typing import Final
 from cluster.core.types import MS, Micros
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Note
-from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.measures import Measure
 from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import Pair, has_unequal_faults, list_chance_differences, list_missing_effects
 from cluster.sim.questions.question import Question
 from cluster.sim.questions.real_run import RealRun, is_moved
 from cluster.telemetry.check_names import display_check
-from cluster.text.durations import format_elapsed
+from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
 
 # A client sends only every 100 ms, so an outage can look that much longer or shorter. The share allows for the few
@@ -68,7 +67,7 @@ def list_notes(
         text = f"In {unequal} of {len(pairs)} pairs, one side lacks a later fault, because its target was missing."
         yield Note("unequal_faults", text, is_warning=has_unequal_faults(pairs[shown]))
     if shortest.stop_reason:
-        length = format_elapsed(shortest.end_us - shortest.start_us)
+        length = format_duration(shortest.end_us - shortest.start_us)
         yield Note("stops_early", f"Only the first {length} are compared: {shortest.stop_reason}.")
     yield from _name_failed_checks(pairs, real, shortest.end_us)
     yield from _explain_late_recovery(pairs[shown])
@@ -109,7 +108,7 @@ def _compare_with_real_run(pairs: Sequence[Pair], shown: int, real: RealRun) -> 
         tolerance_us = _OUTAGE_TOLERANCE_US + _OUTAGE_TOLERANCE_SHARE * real_us
         is_short = real_us < min(lengths_us) - tolerance_us and m.OUTAGE not in real.unfinished
         if is_short or real_us > max(lengths_us) + tolerance_us:
-            event = f"an outage of {format_elapsed(real_us)}" if real_us else "no outage"
+            event = f"an outage of {format_duration(real_us)}" if real_us else "no outage"
             text = f"{subject} had {event}, unlike every rerun of it."
             yield Note("real_run_outside", text, m.OUTAGE, is_warning=True)
 
@@ -137,7 +136,7 @@ def _explain_late_recovery(pair: Pair) -> Iterator[Note]:
 def _describe_conditions(question: Question, pair: Pair, real: RealRun) -> Iterator[Note]:
     if real.end_us < min(seen.end_us for seen in pair):
         subject = "The live run is known" if real.is_live else "This run lasts"
-        yield Note("real_run_is_shorter", f"{subject} only up to +{format_elapsed(real.end_us - question.start_us)}.")
+        yield Note("real_run_is_shorter", f"{subject} only up to +{format_duration(real.end_us - question.start_us)}.")
     if question.is_in_force:
         yield Note("already_in_force", "The run already has this setting.", is_warning=True)
     if question.startup_us and question.changes_duration:

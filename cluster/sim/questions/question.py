@@ -28,10 +28,11 @@ from cluster.sim.overrides import (
     format_override,
     parse_override,
 )
-from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, format_duration, list_faults
+from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, list_faults
 from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_rumor, find_settled_time
 from cluster.sim.setup import Setup
 from cluster.telemetry.script.schedule import executed_command
+from cluster.text.durations import format_precise_duration
 from cluster.text.phrases import join_words
 
 # The run forks this many heartbeats early. Each heartbeat restarts the followers' election timers, so the timers that
@@ -293,16 +294,16 @@ def describe_change(branch: Branch, change: Change, fault: RunFault | None) -> s
     if isinstance(change, Drop | DelayMessage):
         message = branch.trace.find_message(change.message_id)
         assert message is not None, "the message has been delivered"
-        fate = "lost" if isinstance(change, Drop) else f"{format_duration(change.delay_us)} late"
+        fate = "lost" if isinstance(change, Drop) else f"{format_precise_duration(change.delay_us)} late"
         return f"with {message.sent.sender}'s {message.sent.kind} to {message.sent.receiver} {fate}"
     assert fault is not None, "the change is to a fault"
     if isinstance(change, DropFault):
         has_twin = sum(other.kind == fault.kind for other in list_faults(branch.trace)) > 1
         return f"without fault #{fault.id} ({fault.text})" if has_twin else f"without the {fault.noun}"
     if fault.kind not in EVENT_NOUNS:  # "a disk fault of 100 ms" would read as the disk's delay
-        return f"with the {fault.noun} lasting {format_duration(change.duration_us)}"
+        return f"with the {fault.noun} lasting {format_precise_duration(change.duration_us)}"
     article = "an" if fault.noun[0] in "aeiou" else "a"
-    return f"with {article} {fault.noun} of {format_duration(change.duration_us)}"
+    return f"with {article} {fault.noun} of {format_precise_duration(change.duration_us)}"
 
 
 def _describe_setting(command: model.Command) -> str:

@@ -14,7 +14,6 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.sim.overrides import AddLabClients, Prolong, Reseed
 from cluster.sim.questions.answer import Answer
-from cluster.sim.questions.faults import format_duration
 from cluster.sim.questions.measures import compare_sides
 from cluster.sim.questions.notes import list_notes
 from cluster.sim.questions.observation import Observation, Observer
@@ -22,6 +21,7 @@ from cluster.sim.questions.pair import choose_pair
 from cluster.sim.questions.question import Question
 from cluster.sim.questions.real_run import find_real_run
 from cluster.sim.questions.sentence import build_sentence
+from cluster.text.durations import format_duration
 
 # All reruns together get about two CPU seconds. The budget is in steps, so that every machine gives the same answer.
 _STEPS_BUDGET = 55_000

@@ -14,7 +14,7 @@ from cluster.sim.questions.measures import Measure, count_runs, median
 from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import Pair, shows_effect
 from cluster.telemetry.check_names import display_check
-from cluster.text.durations import format_elapsed
+from cluster.text.durations import format_duration
 
 _CLAUSES_MAX = 3  # fits three lines of 80 columns; the table below the sentence has every effect
 # For each time: the words before it, the words if it occurs in some reruns, and the clause if it occurs in none.
@@ -45,7 +45,7 @@ def build_sentence(
     if not effects:
         sameness = _describe_sameness(measures, pairs)
         if shortest.stop_reason:
-            sameness += f" in the first {format_elapsed(shortest.end_us - shortest.start_us)}"
+            sameness += f" in the first {format_duration(shortest.end_us - shortest.start_us)}"
         return f"{opening}, {sameness}: {_describe_unchanged_subject(measures, shown, elections)}."
 
     names = [name for name in _ORDER if name in effects]
@@ -108,7 +108,7 @@ def _format_means(measure: Measure) -> str:
 
 
 def _format_time(duration_us: int, *, is_unfinished: bool) -> str:
-    return f"at least {format_elapsed(duration_us)}" if is_unfinished else format_elapsed(duration_us)
+    return f"at least {format_duration(duration_us)}" if is_unfinished else format_duration(duration_us)
 
 
 def _describe_elections(elections: Measure, changed: Sequence[Observation], *, has_real_election: bool) -> str:
@@ -185,13 +185,13 @@ def _describe_time(name: str, measure: Measure, shown: int) -> str:
     is_shown = shows_effect(name, measure, shown)
     if not after_us and is_shown and max(measure.changed) < min(measure.original) and not measure.changed_unfinished:
         before = _format_time(before_us, is_unfinished=shown in measure.original_unfinished)
-        return f"{lasts} at most {format_elapsed(max(measure.changed))} instead of {before}"
+        return f"{lasts} at most {format_duration(max(measure.changed))} instead of {before}"
     differs_in_runs = count_runs(measure.changed) != count_runs(measure.original)
     if happens and differs_in_runs and not (is_shown and after_us):
         return f"{happens} {_format_runs(measure)}"
     if not is_shown:
-        after = format_elapsed(median(measure.changed))
-        return f"{lasts} {after} instead of {format_elapsed(median(measure.original))} (medians of the reruns)"
+        after = format_duration(median(measure.changed))
+        return f"{lasts} {after} instead of {format_duration(median(measure.original))} (medians of the reruns)"
     after = _format_time(after_us, is_unfinished=shown in measure.changed_unfinished)
     if not before_us:
         return f"there is an outage of {after}" if name == m.OUTAGE else f"{lasts} {after}"

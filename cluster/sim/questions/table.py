@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.measures import Measure
-from cluster.text.durations import format_elapsed
+from cluster.text.durations import format_duration
 
 Row = list[tuple[str, str]]  # each is a text and the name of its style
 
@@ -101,8 +101,8 @@ def _format_times(values: Sequence[int], *, is_unfinished: bool) -> str:
         return _UNKNOWN
     if not any(values):
         return "none"
-    low = format_elapsed(min(values))
-    high = format_elapsed(max(values))
+    low = format_duration(min(values))
+    high = format_duration(max(values))
     number, _, unit = low.partition(" ")
     if low != high and (high.endswith(f" {unit}") or not min(values)):
         low = number

@@ -12,7 +12,7 @@ from cluster.telemetry.rumours import quote_rumour
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry
 from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
-from cluster.text.durations import format_duration, format_elapsed
+from cluster.text.durations import format_duration
 from cluster.text.event_phrases import format_election, format_predicate
 from cluster.text.phrases import format_count
 
@@ -110,7 +110,7 @@ def describe_effect(view: ClusterView, effect: Effect, names_max: int = _NAMES_M
         template = f"reached all {len(view.nodes)} nodes" if is_complete else "reached {nodes}"
     if effect.kind is EffectKind.REQUESTS_BACK and not effect.duration_us:  # in an old recording
         template = "requests work again"
-    duration = format_elapsed(effect.duration_us)
+    duration = format_duration(effect.duration_us)
     outages = f"{effect.outage_count} outages, {duration} in all"
     return template.format(
         duration=duration,
@@ -129,7 +129,7 @@ def abbreviate_effect(effect: Effect) -> str:
         return "no quorum"
     if not effect.duration_us:
         return ""
-    duration = format_elapsed(effect.duration_us)
+    duration = format_duration(effect.duration_us)
     if effect.kind is EffectKind.RESPONSES_SLOW:
         return f"slow for {duration}"
     if effect.outage_count > 1:

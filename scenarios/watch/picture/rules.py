@@ -137,9 +137,9 @@ def _format(value: object, form: str | None) -> str:
         return MISSING
     match form:
         case ",":
-            return f"{to_number(value):,.0f}".replace(",", " ")
+            return f"{to_number(value):,.0f}"
         case "$":
-            return f"${to_number(value) / 100:,.2f}".replace(",", " ").replace("$-", "-$").removesuffix(".00")
+            return f"${to_number(value) / 100:,.2f}".replace("$-", "-$").removesuffix(".00")
         case "s":
             return f"{round(to_number(value) / 1_000, 2):g} s"
     return format_value(value)[:_VALUE_CHARS_MAX]

@@ -16,7 +16,7 @@ from cluster.telemetry.input_kinds import START, TIMER
 from cluster.telemetry.turns import ExternalEvent, LostMessage, Turn
 from tests.audits.why.events import list_leaderless_periods
 
-DURATION = r"(\d+ ms|\d+\.\d\d s)"
+DURATION = r"(\d+ ms|\d+\.\d s)"
 OWN_AND_TRUE_DURATION = rf"(?:{DURATION} by its clock, but really for )?{DURATION}"
 NODES = r"(n\d(?:(?:, | and )n\d)*)"
 FAULT = r"\(faults? (#\d+(?:(?:, | and )#\d+)*)\)"
@@ -110,7 +110,7 @@ def _numbers(text):
 def _is_any(duration, true_durations_us):
     """Check whether a printed duration is one of the true ones, to its last digit."""
     number, unit = duration.split()
-    unit_us, precision_us = (MS, MS) if unit == "ms" else (SECOND, 10 * MS)
+    unit_us, precision_us = (MS, MS) if unit == "ms" else (SECOND, 50 * MS)  # rounded to tenths
     return any(abs(float(number) * unit_us - true_us) <= precision_us for true_us in true_durations_us)
 
 

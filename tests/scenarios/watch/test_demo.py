@@ -68,10 +68,10 @@ def test_caption_numbers_have_thousands_separators() -> None:
         captions=(Caption(trigger="counter > 4", text="{number} and {bad}"),),
     )
     many = replace(BROKEN, workload_start_ns=1, counters=(BROKEN.counters[0], replace(BROKEN.counters[1], value=4_995)))
-    assert current_caption(many, demo, "") == "4 995 and 0"
+    assert current_caption(many, demo, "") == "4,995 and 0"
     assert current_caption(CANONICAL, demo, "") == ""
     unpaired = replace(demo, captions=(Caption(trigger="begin", text="} {{{number}}} {"),))
-    assert current_caption(many, unpaired, "") == "} {4 995} {"
+    assert current_caption(many, unpaired, "") == "} {4,995} {"
 
 
 def test_each_caption_stays_long_enough_to_read() -> None:

@@ -22,7 +22,7 @@ from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.suspicions import describe_cause_counts
 from cluster.telemetry.tuning_report import PeriodEntry
 from cluster.telemetry.view import ClusterView
-from cluster.text.durations import format_elapsed, format_minutes
+from cluster.text.durations import format_duration, format_minutes
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import VIOLATION
@@ -158,16 +158,16 @@ def describe_outages(service: ServiceReport | None) -> str:
         return "not measured"
     text = "none"
     if service.outage_count == 1:
-        text = format_elapsed(service.outage_us)
+        text = format_duration(service.outage_us)
     elif service.outage_count:
-        total = format_elapsed(service.outage_us)
+        total = format_duration(service.outage_us)
         text = (
-            f"{service.outage_count} outages, {total} in all, the longest {format_elapsed(service.longest_outage_us)}"
+            f"{service.outage_count} outages, {total} in all, the longest {format_duration(service.longest_outage_us)}"
         )
     if service.is_down:
         text += ", until the end of the run"
     if service.slow_us:
-        text += f"; responses were slow for {format_elapsed(service.slow_us)}"
+        text += f"; responses were slow for {format_duration(service.slow_us)}"
     return text
 
 

@@ -11,16 +11,17 @@ from functools import lru_cache
 
 from rich.cells import cell_len
 
-from cluster.text.durations import format_elapsed
-from cluster.text.phrases import join_words, pluralize
+from cluster.text.durations import format_duration
+from cluster.text.phrases import format_count, join_words
 from cluster.text.wrapping import wrap as wrap_text
 from tui.state import Row, Span
 
 SECOND_US = 1_000_000
 ELLIPSIS = "…"
-duration = format_elapsed
+duration = format_duration
+count = format_count
 _CLAUSE_END = re.compile(r"[:,;] | \(")
-_SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # 4 000 on two lines would be read as 4
+_SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # a user's 4 000 on two lines would be read as 4
 # One ASCII character for each glyph that a pane may draw, so that widths are preserved.
 ASCII_TRANSLATION = str.maketrans(
     "—┃│╷┆┄─━╍▶╳╱░▒▓█▉▊▋▌▍▎▏▸•·…–−←→↑↓⇧“”’×±≥µφ✓★●▲◆‖✖○◌◉◐»∴∷↕▾◷▤⋮◀╎✗┼",
@@ -161,18 +162,13 @@ def format_clock(at_us: int, start_us: int) -> str:
 
 
 def format_number(number: int) -> str:
-    """Format a number with spaces between thousands, as incident reports do: `3 995`."""
-    return f"{number:,}".replace(",", " ")
+    """Format a number with commas between thousands: `3,995`."""
+    return f"{number:,}"
 
 
 def group_digits(text: str) -> str:
-    """Group the digits of `text` if it is an integer: `2015` becomes `2 015`, and `7.5 s` is unchanged."""
+    """Group the digits of `text` if it is an integer: `2015` becomes `2,015`, and `7.5 s` is unchanged."""
     return format_number(int(text)) if text.isdecimal() else text
-
-
-def count(number: int, singular: str, plural: str = "") -> str:
-    """Format a number with its noun: `1 entry`, `2 entries`, `3 995 entries`."""
-    return f"{format_number(number)} {pluralize(number, singular, plural)}"
 
 
 def join_names(names: Sequence[str], max_names: int = 6) -> str:

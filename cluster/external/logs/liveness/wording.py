@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple, assert_never
 
-from cluster.core.types import SECOND, Micros
 from cluster.external.logs.liveness.model import Finding, Kind
+from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words, pluralize
 
 _NO_CAUSE: Final = "The state lines do not show why the test failed."
@@ -24,10 +24,6 @@ class Wording(NamedTuple):
     @property
     def headline(self) -> str:
         return f"{self.summary} {self.detail}".rstrip()
-
-
-def format_seconds(duration_us: Micros) -> str:
-    return f"{duration_us / SECOND:.1f} s"
 
 
 def word_unexplained(end: str, *, is_aborted: bool) -> Wording:
@@ -61,7 +57,7 @@ def word_finding(finding: Finding) -> Wording:
 def _format_period(finding: Finding, preposition: str) -> str:
     if finding.duration_us is None:
         return ""
-    return f" {preposition} the last {format_seconds(finding.duration_us)}"
+    return f" {preposition} the last {format_duration(finding.duration_us)}"
 
 
 # ---- elections ------------------------------------------------------------------------------------------------------

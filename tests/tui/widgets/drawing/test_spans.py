@@ -53,9 +53,12 @@ def test_wrapped_text_has_a_hanging_indent_and_an_ellipsis() -> None:
         (0, "0 ms"),
         (-5, "0 ms"),
         (420_000, "420 ms"),
-        (999_999, "999 ms"),
+        (999_499, "999 ms"),
+        (999_500, "1.0 s"),
+        (2_360_000, "2.4 s"),
         (3_240_000, "3.2 s"),
-        (99_999_999, "99.9 s"),
+        (99_949_999, "99.9 s"),
+        (99_999_999, "1:40"),
         (100_000_000, "1:40"),
         (7_390_000_000, "2:03:10"),
     ],
@@ -76,7 +79,7 @@ def test_lists_and_counts_are_english() -> None:
     assert join_names([f"n{i}" for i in range(1, 9)], 4) == "n1, n2, n3 and 5 more"
     assert count(1, "entry", "entries") == "1 entry"
     assert count(2, "entry", "entries") == "2 entries"
-    assert count(2_015, "violation") == "2 015 violations"
+    assert count(2_015, "violation") == "2,015 violations"
 
 
 def test_bar_shows_a_small_nonzero_share() -> None:

@@ -8,10 +8,11 @@ from cluster.causes.claims import Claim, InputHandled
 from cluster.causes.detector.claims import PhiReading, SuspicionEnded
 from cluster.causes.detector.rendering import format_phi
 from cluster.causes.gossip.claims import RumourCoverage, RumourRelayed
-from cluster.causes.gossip.rendering import format_duration, format_nodes
+from cluster.causes.gossip.rendering import format_nodes
 from cluster.causes.raft.claims import RaftEffects, RoleChange
 from cluster.causes.raft.entry_claims import EntryCommitted, EntryNotCommitted
 from cluster.causes.reasons import Reason
+from cluster.text.durations import format_duration, format_precise_duration
 
 
 def list_state(reasons: Sequence[Reason]) -> list[tuple[str, str]]:
@@ -25,7 +26,8 @@ def _list_claim_state(claim: Claim | None) -> Iterator[tuple[str, str]]:
             yield claim.subject, f"{'suspected' if claim.is_suspected else 'not suspected'} by {claim.node}"
             if claim.detector != "timeout":
                 yield "φ", f"{format_phi(claim.phi)}, threshold {claim.threshold:g}"
-            yield "silence", f"{format_duration(claim.silence_us)}, limit {format_duration(claim.limit_us)}"
+            silence = format_precise_duration(claim.silence_us)
+            yield "silence", f"{silence}, limit {format_precise_duration(claim.limit_us)}"
         case SuspicionEnded():
             yield claim.subject, f"cleared by {claim.node}"
             yield "silence", format_duration(claim.silence_us)

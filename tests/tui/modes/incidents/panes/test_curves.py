@@ -161,7 +161,7 @@ def test_only_a_value_above_the_limit_crosses_its_line() -> None:
     levels = run({1: 200, 6: 201, 11: 6_000, 16: 0}, 21, view=CHART)
     assert draw_large(levels, levels) == [
         " tokens  (not to scale below the limit)",
-        " 6 000" + " " * 21 + "█" * 10,
+        " 6,000" + " " * 21 + "█" * 10,
         " " * 27 + "█" * 10,
         " " * 27 + "█" * 10,
         "   200 limit " + "▁" * 14 + "▂" * 10 + "▁" * 10,

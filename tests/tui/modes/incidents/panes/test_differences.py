@@ -67,7 +67,7 @@ def test_rule_uses_its_display_name() -> None:
 
 def test_large_numbers_use_the_common_format() -> None:
     found = Differences("slots", (), (), 10, {"mails": Change(RatedValue("4035", Rating.BAD), RatedValue("2020"))}, {})
-    assert render_plain_text(found, 80) == ["  totals      mails 4 035 ✖ → 2 020"]
+    assert render_plain_text(found, 80) == ["  totals      mails 4,035 ✖ → 2,020"]
 
 
 def _compared() -> IncidentView:

@@ -39,7 +39,7 @@ def test_starting_run_is_not_shown_as_no_runs() -> None:
     ("verdict", "count", "baseline_violations", "said"),
     [
         ("PASS", 0, 10, "FAIL 10 → PASS, fixed"),
-        ("FAIL", 1_003, 2_010, "FAIL 2 010 → FAIL 1 003, not fixed"),
+        ("FAIL", 1_003, 2_010, "FAIL 2,010 → FAIL 1,003, not fixed"),
         ("PASS", 0, 0, "PASS"),
     ],
 )

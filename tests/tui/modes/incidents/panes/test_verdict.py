@@ -49,7 +49,7 @@ def test_large_numbers_match_the_verdict_format() -> None:
     view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
     assert (
         text_of("incident_verdict", view)[0].rstrip()
-        == " broken FAIL  2 015 violations   2 015 × mailed twice   mails 4 035   rate 7.5"
+        == " broken FAIL  2,015 violations   2,015 × mailed twice   mails 4,035   rate 7.5"
     )
 
 

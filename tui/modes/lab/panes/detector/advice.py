@@ -15,7 +15,7 @@ from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning
 from cluster.core.detect.phi import cassandra, silence_limit_us
 from cluster.core.detect.window import MAX_INTERVAL_FACTOR
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import latest_sample
 from cluster.telemetry.memoize import memoize_last
@@ -62,8 +62,8 @@ class Advice(NamedTuple):
 
     def describe(self) -> str:
         return (
-            f"{self.node} was suspected in a {_format_seconds(self.pause_us)} pause. {self.change} tolerates it, but "
-            f"detects a crash in {_format_seconds(self.tuned_detection_us)}, not {_format_seconds(self.detection_us)}."
+            f"{self.node} was suspected in a {duration(self.pause_us)} pause. {self.change} tolerates it, but "
+            f"detects a crash in {duration(self.tuned_detection_us)}, not {duration(self.detection_us)}."
         )
 
 
@@ -120,8 +120,3 @@ def _silence_limit_us(tuning: Tuning, mean_us: Micros, std_us: Micros) -> Micros
     return silence_limit_us(
         tuning.detector, tuning.threshold, mean_us, std_us, tuning.acceptable_pause_us, tuning.timeout_us
     )
-
-
-def _format_seconds(span_us: Micros) -> str:
-    """Round to tenths of a second, because these times vary by more than that between runs."""
-    return f"{span_us / SECOND:.1f} s" if span_us < 100 * SECOND else duration(span_us)

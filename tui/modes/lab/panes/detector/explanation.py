@@ -11,6 +11,7 @@ from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
 from cluster.telemetry.outages import process_outages
 from cluster.telemetry.view import ClusterView, SuspicionCause
+from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.reading import (
     Reading,
@@ -124,7 +125,7 @@ def _explain_ordinary_gap(view: ClusterView, reading: Reading) -> str:
         return f"{blocked}, but other nodes relay the heartbeats, so the two still reach each other."
     faults = name_disturbances(view, reading)
     usual = f"{observer} gets a heartbeat of {peer} about every {duration(sample.mean_us)}{faults}"
-    limit = duration(sample.limit_us())
+    limit = format_precise_duration(sample.limit_us())
     if sample.tuning.detector == "timeout":
         return f"{usual}. The timeout allows {limit} of silence, and learns nothing."
     return f"{usual}. From such gaps, φ has learned to allow {limit} of silence."
@@ -161,7 +162,8 @@ def _explain_outage(view: ClusterView, reading: Reading) -> str:
         suspicion = rightly
     if reading.is_suspected:
         return f"{outage}, {suspicion}."
-    return f"{outage}. {observer} trusts it until the silence reaches {duration(reading.sample.limit_us())}."
+    limit = format_precise_duration(reading.sample.limit_us())
+    return f"{outage}. {observer} trusts it until the silence reaches {limit}."
 
 
 def _explain_past_outage(view: ClusterView, reading: Reading) -> str:
@@ -202,7 +204,7 @@ def _compare(reading: Reading) -> str:
     """Say what the detector that is not active makes of the same silence."""
     sample = reading.sample
     other = "timeout"
-    name = f"A {duration(sample.tuning.timeout_us)} timeout"
+    name = f"A {format_precise_duration(sample.tuning.timeout_us)} timeout"
     if sample.tuning.detector == "timeout":
         other = choose_phi_detector(sample.tuning)
         name = "φ"
@@ -216,5 +218,6 @@ def _compare(reading: Reading) -> str:
         return f"{name} would have suspected it."
     if is_harmless:
         return f"{name} would {'have been' if reading.ended_us else 'be'} wrong too."
-    lag_ms = reading.suspected_after_us[other] // MS - reading.suspected_after_us[sample.tuning.detector] // MS
+    after_us = reading.suspected_after_us
+    lag_ms = round_to_ms(after_us[other]) - round_to_ms(after_us[sample.tuning.detector])
     return f"{name} would have noticed {duration(abs(lag_ms) * MS)} {'later' if lag_ms > 0 else 'sooner'}."

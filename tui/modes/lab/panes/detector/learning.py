@@ -11,9 +11,10 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import ARCHIVE_US, PeerSample, archived_samples, latest_sample
 from cluster.telemetry.view import ClusterView, SuspicionCause
+from cluster.text.durations import format_precise_duration
 from tui.modes.lab.panes.detector.chart import render_notice
 from tui.modes.lab.panes.detector.description import explain_missing_data
-from tui.modes.lab.panes.detector.limit import format_limit, style_of
+from tui.modes.lab.panes.detector.limit import style_of
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import TimeAxis, draw_column
 from tui.modes.lab.panes.detector.reading import choose_phi_detector, list_disturbances
@@ -91,7 +92,8 @@ def _draw_limits(canvas: Canvas, axis: TimeAxis, ui: UiState, samples: Sequence[
     y = -1
     for limit_us, name, detector in sorted(labels, reverse=True):
         y = max(y + 1, row_at(limit_us))
-        canvas.put(axis.left_x + axis.column_count + 1, y, f"{name} {format_limit(limit_us)}", style_of(detector))
+        label = f"{name} {format_precise_duration(limit_us)}"
+        canvas.put(axis.left_x + axis.column_count + 1, y, label, style_of(detector))
 
 
 def _phi_limit_us(sample: PeerSample) -> Micros:

@@ -12,6 +12,7 @@ from math import ceil, exp
 from cluster.core.types import MS, Micros
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.view import ClusterView
+from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.plot import (
     HEAVY_LINE,
     HEAVY_LINE_ASCII,
@@ -80,12 +81,6 @@ def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, h
 def style_of(detector: str) -> str:
     """Return the style of a detector. The chart's color for the timeout is too close to that of a suspicion."""
     return "text" if detector == "timeout" else "detector.akka"
-
-
-def format_limit(limit_us: Micros) -> str:
-    """Return `1168 ms`, as the formula has it, unless tenths of a second are exact or the number would not fit."""
-    limit_ms = limit_us // MS
-    return f"{limit_ms} ms" if limit_ms % 100 and limit_ms < 10_000 else duration(limit_us)
 
 
 def _x_at(axis: TimeAxis, silence_us: Micros) -> int:
@@ -187,7 +182,7 @@ def _draw_axis(canvas: Canvas, axis: TimeAxis, y: int, sample: PeerSample) -> No
     phi = choose_phi_detector(sample.tuning)
     ticks = [(sample.limit_us(name), style_of(name)) for name in (sample.tuning.detector, phi, "timeout")]
     for at_us, style in (*ticks, (sample.mean_us, "good")):  # the most important first, in case they collide
-        label = f" {format_limit(at_us)} "
+        label = f" {format_precise_duration(at_us)} "
         x = max(axis.left_x, _x_at(axis, at_us) - len(label) // 2)
         if canvas.is_blank(x, y, len(label)):
             canvas.put(x, y, label, style)
@@ -243,7 +238,7 @@ def _describe_result(view: ClusterView, reading: Reading, detector: str) -> tupl
     if detector in reading.suspected_after_us:
         after_us = reading.suspected_after_us[detector]
         if is_active:
-            return f"SUSPECTED at {format_limit(after_us)}", "bad"
+            return f"SUSPECTED at {format_precise_duration(after_us)}", "bad"
         return f"would suspect: {duration(after_us)}", "text"
     if reading.ended_us:
         return "tolerated it" if is_active else "would tolerate it", "text"
@@ -258,7 +253,7 @@ def _describe_result(view: ClusterView, reading: Reading, detector: str) -> tupl
 def _render_formula(sample: PeerSample) -> Row:
     """Show where the active detector's limit comes from. The terms are in ms, so that they add up."""
     tuning = sample.tuning
-    limit_ms = sample.limit_us() // MS
+    limit_ms = round_to_ms(sample.limit_us())
     mean_ms = sample.mean_us // MS
     total = (f"{limit_ms} ms", f"{style_of(tuning.detector)}+bold")
     start: Row = ((" limit".ljust(_LABEL_WIDTH), "dim"), total)

@@ -63,13 +63,13 @@ def test_heading_reports_dropped_events() -> None:
     view = sample.healthy()
     many = [sample.e.NodeWarning("n1", view.now_us, f"garbage {number}") for number in range(LOG_LINES_MAX)]
     text = lines(journal.rows(fold_all(view, many), UiState(), 80, 5))
-    assert text[0] == f" {format_number(view.log_total + LOG_LINES_MAX)} events, 1 000 retained (recent and key events)"
+    assert text[0] == f" {format_number(view.log_total + LOG_LINES_MAX)} events, 1,000 retained (recent and key events)"
 
 
 def test_on_a_small_terminal_the_heading_is_shorter_not_cut() -> None:
     view = sample.healthy()
     view = fold_all(view, [sample.e.NodeWarning("n1", view.now_us, "garbage") for _ in range(2 * LOG_LINES_MAX)])
-    kept = f" {format_number(view.log_total)} events, 1 000 retained"
+    kept = f" {format_number(view.log_total)} events, 1,000 retained"
     assert lines(journal.rows(view, UiState(), 118, 12))[0] == f"{kept} (recent and key events), similar events grouped"
     assert lines(journal.rows(view, UiState(), 70, 12))[0] == f"{kept} (recent and key events)"
     heading = lines(journal.rows(view, chosen(view, 0), 78, 5))[0]
