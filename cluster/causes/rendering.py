@@ -15,9 +15,10 @@ from cluster.causes.claims import Claim, MessageSummary
 from cluster.commands import display_command
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.commands.verbs import CLOCK_FAULTS
-from cluster.core.types import MS, NodeId
+from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.turns import GapCause
+from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count, join_words
 
 _WORD_START: Final = re.compile(r"(?=[A-Z])")
@@ -123,7 +124,7 @@ def format_input(input: claims.Input, node: NodeId) -> str:
         case claims.StartInput():
             return f"{node} starts"
         case claims.ResumeInput():
-            return f"{node} resumes after {input.paused_us // MS} ms"
+            return f"{node} resumes after {format_duration(input.paused_us)}"
         case claims.OperatorInput():
             command = f"{input.verb} {input.argument}".rstrip()
             return f"{node} receives the command '{command}'"

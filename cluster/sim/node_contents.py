@@ -12,8 +12,9 @@ from typing import Final
 from cluster.causes.raft.descriptions import describe_entry
 from cluster.causes.raft.recorded_log import ENTRIES_SHOWN_MAX, format_entry_line
 from cluster.core.raft.machine import Raft
-from cluster.core.types import MS, Micros
+from cluster.core.types import Micros
 from cluster.sim.host import Host
+from cluster.text.durations import format_duration
 
 
 def describe_log(host: Host, raft: Raft, now: Micros) -> list[str]:
@@ -30,7 +31,7 @@ def describe_progress(host: Host, raft: Raft, now: Micros) -> list[str]:
     lines = []
     for peer, progress in raft.state.progress.items():
         last_response = (
-            f"last response {(now - progress.acked_us) // MS} ms ago" if progress.acked_seq else "no response yet"
+            f"last response {format_duration(now - progress.acked_us)} ago" if progress.acked_seq else "no response yet"
         )
         lines.append(
             f"{peer}  next {progress.next_index}, match {progress.match_index}, {progress.state}, {last_response}"

@@ -22,7 +22,8 @@ from cluster.causes.rendering import (
 )
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.reasons import VoteReason
-from cluster.core.types import MS, NodeId
+from cluster.core.types import NodeId
+from cluster.text.durations import format_duration
 from cluster.text.event_phrases import format_election
 from cluster.text.phrases import format_count
 
@@ -151,7 +152,7 @@ def _render_node_status(claim: claims.NodeStatus) -> str:
 
 @render.register
 def _render_peer_silent(claim: election_claims.PeerSilent) -> str:
-    parts = [f"{claim.node} receives nothing from {claim.peer} for the next {claim.silent_us // MS} ms"]
+    parts = [f"{claim.node} receives nothing from {claim.peer} for the next {format_duration(claim.silent_us)}"]
     parts += [describe_losses(losses, claim.node, claim.peer) for losses in claim.losses]
     if claim.in_flight_ids:
         parts.append(f"{format_count(len(claim.in_flight_ids), 'message')} between them still in flight")
@@ -176,7 +177,7 @@ def _render_vote_rejected(claim: election_claims.VoteRejected) -> str:
 
 @render.register
 def _render_timer_reset(claim: election_claims.TimerReset) -> str:
-    reset = f"{claim.reset_by.node} resets its election timer (expires {claim.waited_us // MS} ms later)"
+    reset = f"{claim.reset_by.node} resets its election timer (expires {format_duration(claim.waited_us)} later)"
     return f"{reset}: {render(claim.reset_by)}"
 
 

@@ -7,7 +7,7 @@ from itertools import zip_longest
 from typing import Final, NamedTuple
 
 from cluster.commands import model
-from cluster.core.types import MS, SECOND, Micros, Role
+from cluster.core.types import SECOND, Micros, Role
 from cluster.sim.reenactment.live_commands import LiveCommand
 from cluster.sim.reenactment.live_run import FOREVER_US, LiveRun
 from cluster.sim.reenactment.window import Window, list_active_faults
@@ -16,6 +16,7 @@ from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry import events as e
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.history_line import HistoryLine
+from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 
 CLIENTS_DIFFER: Final = "Client operations and log indexes differ from the live ones."
@@ -137,7 +138,7 @@ def _describe_stall(run: LiveRun, commands: Sequence[LiveCommand], at_us: Micros
     if not stalls:
         return []
     gap_us, node = max(stalls)
-    return [f"At about that time, the machine stalled {node} for {gap_us // MS} ms, which is not simulated."]
+    return [f"At about that time, the machine stalled {node} for {format_duration(gap_us)}, which is not simulated."]
 
 
 def _describe_suspicions(run: LiveRun, trial: Trial) -> list[str]:
@@ -155,7 +156,9 @@ def _describe_suspicions(run: LiveRun, trial: Trial) -> list[str]:
     extra = sum(window.warm_us < each.at_us <= window.known_us for each in unmatched)
     if not live:
         return [f"It has {format_count(extra, 'suspicion')}, and the live run had none."] if extra else []
-    sentence = f"It repeats {matched} of {format_count(len(live), 'live suspicion')} within {tolerance_us // MS} ms"
+    sentence = (
+        f"It repeats {matched} of {format_count(len(live), 'live suspicion')} within {format_duration(tolerance_us)}"
+    )
     return [f"{sentence}, and adds {extra}." if extra else f"{sentence}."]
 
 

@@ -66,7 +66,7 @@ def test_cause_and_silence_match_the_records(fault):
     heard = next(
         turn for turn in trace.turns_before(timeout) if turn.sender and isinstance(turn.input.message, AppendEntries)
     )
-    silence_ms = (timeout.at_us - heard.at_us) // 1000
+    silence_ms = round((timeout.at_us - heard.at_us) / 1000)
     assert ask(debugger, won.step).startswith(
         f"{won.node} became leader of term 2 because {cause} for {silence_ms} ms."
     )
@@ -74,7 +74,7 @@ def test_cause_and_silence_match_the_records(fault):
     reports = [(turn, report) for turn in trace.turns_of("n3", debugger.step) for report in turn.reports]
     suspected = next(turn for turn, report in reports if getattr(report, "convicted", False))
     arrived = [turn for turn, report in reports if "n1" in getattr(report, "arrivals", ())][-1]
-    expected = f"n3 suspected n1 because {cause} for {(suspected.at_us - arrived.at_us) // 1000} ms."
+    expected = f"n3 suspected n1 because {cause} for {round((suspected.at_us - arrived.at_us) / 1000)} ms."
     assert ask(debugger, "n1 suspected by n3") == ask(debugger, suspected.step) == expected
 
 
