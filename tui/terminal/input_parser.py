@@ -42,6 +42,17 @@ _KITTY_KEY = re.compile(
 )
 _KITTY_MODIFIER_BITS = range(256)
 _KITTY_CTRL_BIT = 4
+_KITTY_SHORTCUT_BITS = 0b111110  # alt, ctrl, super, hyper and meta: with one of these, a key types nothing
+# Keys that other terminals do not report. As key presses, they would close any dialog that "any other key" closes.
+_KITTY_SILENT_CODES = frozenset(
+    (
+        *range(57358, 57364),  # the three locks, print screen, pause and menu
+        *range(57428, 57441),  # media and volume
+        *range(57441, 57455),  # shift, ctrl, alt and the other modifiers
+    )
+)
+# Textual gives these names of their own, such as "subtract". It does translate the keypad's enter and arrows.
+_KITTY_KEYPAD_CHARACTERS = {**dict(enumerate("0123456789./*-+", 57399)), 57415: "=", 57416: ","}
 
 
 class PasteCut(Message):
@@ -95,11 +106,18 @@ class InputParser:
         for number in (fields["code"], fields["us_code"], *fields["text"].split(":")):
             if number and not _is_code_point(int(number)):
                 return []
-        code = fields["code"]
+        code = int(fields["code"])
+        text = fields["text"]
+        if code in _KITTY_SILENT_CODES:
+            return []
+        if code in _KITTY_KEYPAD_CHARACTERS:
+            code = ord(_KITTY_KEYPAD_CHARACTERS[code])
+            if not text and not modifier_bits & _KITTY_SHORTCUT_BITS:
+                text = str(code)  # not every terminal reports the text
         # On Dvorak or AZERTY, the letter counts, not the position of its key.
-        if modifier_bits & _KITTY_CTRL_BIT and not chr(int(code)).isascii():
-            code = fields["us_code"] or code
-        parameters = f"{code};{fields['modifiers']};{fields['text']}".rstrip(";")
+        if modifier_bits & _KITTY_CTRL_BIT and not chr(code).isascii():
+            code = int(fields["us_code"] or code)
+        parameters = f"{code};{fields['modifiers']};{text}".rstrip(";")
         return self._parse_key(f"\x1b[{parameters}u")
 
     def _parse_size(self, report: re.Match[str]) -> list[Message]:

@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from textual import events
 from textual._ansi_sequences import ANSI_SEQUENCES_KEYS
+from textual._keyboard_protocol import FUNCTIONAL_KEYS
 from textual._xterm_parser import XTermParser
 from textual.message import Message
 
@@ -122,6 +123,53 @@ def test_known_keys_keep_their_meanings() -> None:
 )
 def test_reads_become_events(reads: tuple[bytes, ...], expected: list[str]) -> None:
     assert parse(*reads) == expected
+
+
+def parse_kitty_keys(*keys: str) -> list[tuple[str, str | None]]:
+    """Return the name and the character of each key event. Each of `keys` is the parameters of one sequence."""
+    parser = InputParser(lambda is_light: None)
+    tokens = Tokenizer(0.1).feed("".join(f"\x1b[{key}u" for key in keys).encode())
+    parsed = [event for token in tokens for event in parser.parse(token)]
+    return [(event.key, event.character) for event in parsed if isinstance(event, events.Key)]
+
+
+def test_kitty_modifier_lock_and_media_keys_alone_are_ignored() -> None:
+    prefixes = ("left_", "right_", "iso_", "media_")
+    codes = [code for code, name in FUNCTIONAL_KEYS.items() if name.startswith(prefixes) or name.endswith("_lock")]
+    assert len(codes) == 27
+    for code in codes:
+        number = code.removesuffix("u")
+        assert parse_kitty_keys(number, f"{number};2", f"{number};133:2") == [], FUNCTIONAL_KEYS[code]
+
+
+@pytest.mark.parametrize(
+    ("keys", "expected"),
+    [
+        pytest.param(("57412;129;45",), ("minus", "-"), id="keypad minus"),
+        pytest.param(("57413;129;43",), ("plus", "+"), id="keypad plus"),
+        pytest.param(("57413;129",), ("plus", "+"), id="keypad plus without text"),
+        pytest.param(("57410",), ("slash", "/"), id="keypad slash"),
+        pytest.param(("57411;;42",), ("asterisk", "*"), id="keypad asterisk"),
+        pytest.param(("57415;;61",), ("equals_sign", "="), id="keypad equals sign"),
+        pytest.param(("57409;129;46",), ("full_stop", "."), id="keypad point"),
+        pytest.param(("57409;129;44",), ("comma", ","), id="German keypad comma"),
+        pytest.param(("57400;3",), ("alt+1", None), id="alt and keypad 1"),
+        pytest.param(("45;;45",), ("minus", "-"), id="minus"),
+        pytest.param(("57441;2", "61;2;43"), ("plus", "+"), id="plus with shift"),
+        pytest.param(("57441;2", "40;2;53"), ("5", "5"), id="AZERTY digit"),
+        pytest.param(("57441;2", "119;2;87"), ("W", "W"), id="capital"),
+        pytest.param(("57442;5", "99;5"), ("ctrl+c", None), id="ctrl+c"),
+    ],
+)
+def test_kitty_key_is_one_event_with_the_usual_name(keys: tuple[str, ...], expected: tuple[str, str | None]) -> None:
+    assert parse_kitty_keys(*keys) == [expected]
+
+
+def test_kitty_keypad_has_the_digits_enter_and_the_arrows() -> None:
+    for digit in "0123456789":
+        assert parse_kitty_keys(f"{57399 + int(digit)};129;{ord(digit)}") == [(digit, digit)]
+    names = [name for name, _ in parse_kitty_keys("57414;129", "57417", "57418", "57419", "57420")]
+    assert names == ["enter", "left", "right", "up", "down"]
 
 
 def test_long_input_is_bounded_and_never_typed() -> None:
