@@ -188,6 +188,8 @@ def test_speaker_changes_a_simulated_election_and_returns_to_the_script(terminal
     terminal.press("n")
     terminal.until("n2 wins")
     terminal.press("?")
+    terminal.until("MAIN KEYS")
+    terminal.press("/")
     terminal.until(r"shift\+tab Previous +Select")
 
 

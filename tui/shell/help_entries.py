@@ -13,7 +13,7 @@ from tui.shell.action import NO_DANGER, Action
 from tui.shell.mode_set import ModeSet
 from tui.state import UiState
 
-COMMON_TOPIC = "Common keys"
+MAIN_TOPIC = "Main keys"
 COMMANDS_TOPIC = "Commands"
 # The warning that is appended to the help text of a destructive action, by danger level (see `Verb.danger`).
 # The level "residue" means that undoing the action cannot restore the in-memory state.
@@ -38,25 +38,31 @@ class HelpEntry(NamedTuple):
     keywords: str = ""
 
 
+def main_entries(modes: ModeSet, ui: UiState) -> list[HelpEntry]:
+    """Return the entries of the first page: those of the screen's main keys that work now. They have no label."""
+    mode = modes.current(ui)
+    without_effect = mode.footer(ui).hidden
+    usable = {entry.action: entry for entry in help_entries(modes, ui) if entry.allowed}
+    entries = []
+    for key in mode.help(ui).main_keys:
+        if key.action not in usable or key.action in without_effect:
+            continue
+        keys = key.keys or usable[key.action].keys
+        entries.append(HelpEntry(key.action, MAIN_TOPIC, keys, label="", text=key.text))
+    return entries
+
+
 def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry]:
     """Return the entries that contain every word of `query`, grouped by topic, with the best match first.
 
-    Commands without a key are listed only in search results, and the common keys only without a search.
+    Commands without a key are listed only in search results.
     """
     additions = modes.current(ui).help(ui)
     actions = [action for action in modes.offered_actions(ui) if action.name not in additions.hidden]
     entries = [_entry_for_action(action, modes.topics[action.group], ui) for action in actions]
     words = query.lower().split()
-    if not words and ui.observer:  # most common keys send commands
-        return entries
     if not words:
-        by_name = {entry.action: entry for entry in entries}
-        common = (
-            by_name[name]._replace(topic=COMMON_TOPIC, text=text)
-            for name, text in additions.common.items()
-            if name in by_name
-        )
-        return [*common, *entries]
+        return entries
     if additions.lists_commands:
         with_key = {action.verb for action in actions}
         entries += [_entry_for_verb(verb, ui) for verb in additions.commands if verb.verb not in with_key]

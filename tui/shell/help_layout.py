@@ -1,4 +1,4 @@
-"""Lays out the help screen: the keys by topic, and the *legend*, which explains the symbols of the current screen.
+"""Lays out the help screen: the main keys, all keys by topic, and the *legend*, which explains the screen's symbols.
 
 Legends take their symbols from the panes' glyph tables and use the same ASCII translation, so they match the panes
 with `--ascii` too.
@@ -6,7 +6,7 @@ with `--ascii` too.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 from typing import Protocol
 
@@ -99,6 +99,22 @@ def key_rows(
     return _fit_to_width(rows, ui, column), lines
 
 
+def first_page_rows(
+    entries: Sequence[Entry], selected: int, own_keys: Mapping[str, str], ui: UiState, width: int
+) -> tuple[list[Row], range]:
+    """Lay out the main keys, and below them `own_keys`: the help's own keys, each with what it shows.
+
+    Return all rows, and the range of rows that show the selected entry.
+    """
+    rows, lines = key_rows(entries, selected, {}, ui, "", width)
+    # Letters that are typed in the help start a search.
+    rows[0] = (*rows[0], ("  to use them, close this help with ", "dim"), ("esc", "key"))
+    rows += [(), (("IN THIS HELP", "heading"),)]
+    for key, text in own_keys.items():
+        rows.append(((f" {key.ljust(KEY_WIDTH)}", "key"), (text, "")))
+    return _fit_to_width(rows, ui, _key_list_width(width)), lines
+
+
 def with_legend(rows: list[Row], legend: Legend, ui: UiState, query: str, width: int, visible: range) -> list[Row]:
     """Add the legend as a second column, if `width` allows it.
 
@@ -124,12 +140,10 @@ def _key_list_width(width: int) -> int:
 def _entry_rows(entry: Entry, width: int, *, is_selected: bool) -> list[Row]:
     key, label, text = ("key", "title", "") if entry.allowed else ("disabled",) * 3
     keys = f"{entry.keys} ".ljust(KEY_WIDTH)
-    lead = (
-        ("▸", "cursor") if is_selected else (" ", ""),
-        (keys, key),
-        (entry.label, f"{label}+cursor" if is_selected else label),
-        (" " * (KEY_WIDTH + LABEL_WIDTH - len(keys + entry.label)), ""),
-    )
+    lead: Row = (("▸", "cursor") if is_selected else (" ", ""), (keys, key))
+    if entry.label:
+        padding = " " * (KEY_WIDTH + LABEL_WIDTH - len(keys + entry.label))
+        lead = (*lead, (entry.label, f"{label}+cursor" if is_selected else label), (padding, ""))
     first, *others = wrap_to_rows(entry.text, width, text, " " * width_of(lead), lines_max=_LINES_PER_ENTRY_MAX)
     return [clip((*lead, first[1]), width), *others]
 

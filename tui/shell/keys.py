@@ -203,7 +203,7 @@ ACTIONS = (
         key_label="?",
         group="tool",
         label="Help",
-        description="Show the keys and the legend for this screen.",
+        description="Show the main keys of this screen. All keys and the legend follow.",
     ),
     Action(
         name="back",

@@ -10,7 +10,7 @@ The shell reads these declarations to show screens and dispatch keys. A feature 
 Most modes have screens. A mode without screens adds keys, overlays or background work to the other modes.
 
 Every `Mode` is imported at startup, so it must import little. It refers to screens and panes by import path, and
-imports its controller and its help legend only inside `create_controller` and `help`.
+imports its controller, its main keys and its legend only inside `create_controller` and `help`.
 """
 
 from __future__ import annotations
@@ -53,6 +53,19 @@ class Footer(NamedTuple):
     disabled: Container[str] = ()
 
 
+class MainKey(NamedTuple):
+    """A line of the help's first page. It is left out while its action does not work, as a fault does in a replay.
+
+    Attributes:
+        text: What the key does on this screen, in one line of a terminal with 80 columns.
+        keys: Replaces the action's `key_label`, for a line that also stands for the opposite action.
+    """
+
+    action: str
+    text: str
+    keys: str = ""
+
+
 class ModeHelp(NamedTuple):
     """A mode's additions to the help screen, besides its keys.
 
@@ -61,14 +74,14 @@ class ModeHelp(NamedTuple):
         hidden: Actions that are not listed.
         lists_commands: Whether a search also finds cluster commands that have no key.
         commands: The commands that the cluster accepts.
-        common: A one-line summary of each action that is also listed first, by name.
+        main_keys: The first page: about a dozen keys, most useful first. Without any, the help opens with all keys.
     """
 
     legend: Legend = {}
     hidden: Container[str] = ()
     lists_commands: bool = False
     commands: Sequence[Verb] = VERBS
-    common: Mapping[str, str] = {}
+    main_keys: Sequence[MainKey] = ()
 
 
 class Mode(Generic[ControllerT_co]):
@@ -136,5 +149,5 @@ class Mode(Generic[ControllerT_co]):
         return Footer(()) if self.screens else self.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        """Return the legend and the other additions to the help screen."""
+        """Return the main keys, the legend and the other additions to the help screen."""
         return ModeHelp()

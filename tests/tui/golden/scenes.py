@@ -92,6 +92,7 @@ SCENES = (
     Scene("journal", 8.5, ("6", "tab"), ((80, 24),)),
     Scene("inspector", 4.0, ("down", "down", "enter"), ((120, 36),)),
     Scene("wishes", 2.6, ("question_mark", "down"), SIZES[:1]),
+    Scene("help-all-keys", 2.6, ("question_mark", "right"), SIZES[:1]),
     Scene("cut-proposed", 2.6, ("space", "p"), ((80, 24), (120, 36))),
     Scene("replay", 4.0, ("right",), replay=True),
     Scene("ascii", 4.0, (), ((80, 24),), ascii=True),

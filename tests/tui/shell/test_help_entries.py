@@ -9,7 +9,6 @@ import pytest
 from tests.tui.builders import MODES, ui_state
 from tests.tui.modes.lab.test_controller import Bench
 from tui.modes.debugger.state import DebuggerState, RunSource
-from tui.modes.lab.keys import COMMON_KEYS
 from tui.shell.help_entries import help_entries
 from tui.shell.help_layout import KEY_WIDTH, LABEL_WIDTH
 from tui.state import UiState
@@ -21,10 +20,8 @@ def actions(ui: UiState, query: str = "") -> list[str]:
     return [entry.action for entry in help_entries(MODES, ui, query)]
 
 
-def test_lab_lists_every_key_once_after_the_common_keys() -> None:
-    listed = actions(UiState())
-    assert listed[: len(COMMON_KEYS)] == list(COMMON_KEYS)
-    assert sorted(listed[len(COMMON_KEYS) :]) == sorted(action.name for action in MODES.offered_actions(UiState()))
+def test_lab_lists_every_key_once() -> None:
+    assert sorted(actions(UiState())) == sorted(action.name for action in MODES.offered_actions(UiState()))
 
 
 @pytest.mark.parametrize("query", ["", "node", "the"])

@@ -58,8 +58,9 @@ class DebuggerMode(Mode["DebuggerController"]):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.debugger.legend import choose_legend
+        from tui.modes.debugger.main_keys import choose_main_keys
 
         hidden = keys.unavailable_actions(ui)
         if ui.mode_state(DebuggerState).shown_picture is not None:
             hidden += ("columns-by-side", "columns-of-voters")  # a picture has no columns
-        return ModeHelp(choose_legend(ui), hidden=hidden)
+        return ModeHelp(choose_legend(ui), hidden=hidden, main_keys=choose_main_keys(ui))

@@ -47,5 +47,6 @@ class DemoMode(Mode["DemoController"]):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.demo.legend import LEGENDS
+        from tui.modes.demo.main_keys import MAIN_KEYS
 
-        return ModeHelp(LEGENDS[ui.screen])
+        return ModeHelp(LEGENDS[ui.screen], main_keys=MAIN_KEYS)

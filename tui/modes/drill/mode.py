@@ -70,5 +70,6 @@ class DrillMode(Mode["DrillController"]):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.drill.legend import LEGENDS
+        from tui.modes.drill.main_keys import choose_main_keys
 
-        return ModeHelp(LEGENDS[ui.screen])
+        return ModeHelp(LEGENDS[ui.screen], main_keys=choose_main_keys(ui))

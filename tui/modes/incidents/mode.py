@@ -61,5 +61,6 @@ class IncidentsMode(Mode["IncidentController"]):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.incidents.legend import LEGENDS
+        from tui.modes.incidents.main_keys import MAIN_KEYS
 
-        return ModeHelp(LEGENDS[ui.screen])
+        return ModeHelp(LEGENDS[ui.screen], main_keys=MAIN_KEYS[ui.screen])

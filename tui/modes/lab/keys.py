@@ -13,25 +13,6 @@ HELP_HEADING_BY_GROUP = {
     "repair": "Recover",
     "steer": "Control the lab",
 }
-# The help starts with these actions. They fit on its first page at 80x24, with one row each.
-COMMON_KEYS = {
-    "create-partition": "Split the network in two.",
-    "pause": "Pause the selected node for 1 to 9 seconds.",
-    "crash": "Kill the selected node.",
-    "restart": "Restart a node that is down.",
-    "rumour": "Start a rumor, and watch it spread.",
-    "heal-all": "End all faults.",
-    "undo": "Undo your last fault.",
-    "freeze": "Freeze or resume the whole lab.",
-    "why-suspected": "Explain the last election or suspicion.",
-    "instant-replay": "Replay the last event in slow motion.",
-    "inspect": "Show the node that the arrow keys select.",
-    "all-events": "List every event.",
-    "next-pane": "Show the next pane.",
-    "command": "Type any command.",
-    "menu": "Open a drill, a talk or a real server.",
-    "quit": "Leave the lab.",
-}
 # The scopes of every lab screen. The keys in the scope "lab-and-timeline" need no selected node, so they are also
 # active in the debugger's timeline tab.
 LAB_SCREEN_SCOPES = SHELL_SCOPES | {"lab", "lab-and-timeline"}

@@ -77,5 +77,6 @@ class LabMode(Mode["LabController"]):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.lab.legend import legend_for_screen
+        from tui.modes.lab.main_keys import choose_main_keys
 
-        return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer, common=keys.COMMON_KEYS)
+        return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer, main_keys=choose_main_keys(ui))

@@ -13,7 +13,6 @@ from cluster.commands.dialect import LabKind
 from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_VERBS
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.footer import adapt_to_faults_screen
-from tui.modes.lab.keys import COMMON_KEYS
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
 from tui.modes.own.timeline import keys as timeline_keys
@@ -74,8 +73,14 @@ class UserNodeMode(LabMode):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import legend
+        from tui.modes.own.main_keys import choose_main_keys
 
-        return ModeHelp(legend(ui, self.kind), lists_commands=not ui.observer, commands=self.verbs, common=COMMON_KEYS)
+        return ModeHelp(
+            legend(ui, self.kind),
+            lists_commands=not ui.observer,
+            commands=self.verbs,
+            main_keys=choose_main_keys(ui, self.kind),
+        )
 
 
 class ServersMode(UserNodeMode):
@@ -156,7 +161,8 @@ class UserNodePictureMode(PictureMode):
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import PICTURE_LEGEND
 
-        return ModeHelp({**super().help(ui).legend, **PICTURE_LEGEND})
+        built_in = super().help(ui)
+        return built_in._replace(legend={**built_in.legend, **PICTURE_LEGEND})
 
 
 class UserNodeTimelineMode(DebuggerMode):
@@ -192,8 +198,14 @@ class UserNodeTimelineMode(DebuggerMode):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import TIMELINE_LEGEND
+        from tui.modes.own.main_keys import TIMELINE_KEYS
 
-        return ModeHelp(TIMELINE_LEGEND, lists_commands=ui.has_lab and not ui.observer, commands=MESSAGE_NODE_VERBS)
+        return ModeHelp(
+            TIMELINE_LEGEND,
+            lists_commands=ui.has_lab and not ui.observer,
+            commands=MESSAGE_NODE_VERBS,
+            main_keys=TIMELINE_KEYS,
+        )
 
 
 class ProgramDebuggerMode(DebuggerMode):
@@ -214,5 +226,6 @@ class ProgramDebuggerMode(DebuggerMode):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.own.legend import TIMELINE_LEGEND
+        from tui.modes.own.main_keys import PROGRAM_KEYS
 
-        return ModeHelp(TIMELINE_LEGEND, hidden=super().help(ui).hidden)
+        return ModeHelp(TIMELINE_LEGEND, hidden=super().help(ui).hidden, main_keys=PROGRAM_KEYS)

@@ -44,5 +44,6 @@ class PictureMode(Mode["PictureController"]):
 
     def help(self, ui: UiState) -> ModeHelp:
         from tui.modes.picture.legend import LEGEND
+        from tui.modes.picture.main_keys import MAIN_KEYS
 
-        return ModeHelp(LEGEND)
+        return ModeHelp(LEGEND, main_keys=MAIN_KEYS)

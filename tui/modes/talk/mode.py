@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tui.modes.demo.mode import DemoMode
 from tui.modes.picture.legend import LEGEND
-from tui.modes.talk import keys
+from tui.modes.talk import keys, main_keys
 from tui.modes.talk.controller import Presentation, TalkController
 from tui.modes.talk.state import TalkState
 from tui.shell.controller import Context
@@ -47,4 +47,5 @@ class TalkMode(Mode[TalkController]):
         return Footer(({"talk": 0},))
 
     def help(self, ui: UiState) -> ModeHelp:
-        return ModeHelp(LEGEND)
+        is_simulated = self._presentation.talk.simulated
+        return ModeHelp(LEGEND, main_keys=main_keys.SIMULATED_KEYS if is_simulated else main_keys.LIVE_KEYS)

@@ -21,7 +21,7 @@ from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import Context
-from tui.shell.mode import Footer
+from tui.shell.mode import Footer, ModeHelp
 from tui.state import Prompt, UiState, hints
 from tui.web.drill import keys
 from tui.web.drill.handle import MemberHandle
@@ -59,6 +59,12 @@ class TeamMode(DrillMode):
 
     def footer(self, ui: UiState) -> Footer:
         return keys.footer(ui)
+
+    def help(self, ui: UiState) -> ModeHelp:
+        drill = super().help(ui)
+        if ui.mode_state(TeamState).overlay:  # a page covers the console
+            return drill._replace(main_keys=keys.MAIN_KEYS)
+        return drill._replace(main_keys=(*keys.MAIN_KEYS, *drill.main_keys))
 
 
 class TeamController(DrillController):

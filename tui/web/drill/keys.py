@@ -6,7 +6,7 @@ from scenarios.drill.engine.team import RESPONDERS_MAX
 from tui.modes.drill import keys as drill_keys
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell.action import Action
-from tui.shell.mode import Footer
+from tui.shell.mode import Footer, MainKey
 from tui.state import UiState
 from tui.web.drill.view import TeamState
 
@@ -114,6 +114,17 @@ ACTIONS = (
         label="Note",
         description="Add a note to the debrief. The note is hidden from the team until then.",
     ),
+)
+# The help lists these before the drill's own main keys.
+MAIN_KEYS = (
+    MainKey("start-drill", "Start the drill for everyone."),
+    MainKey("team-page", "Show the team and its actions."),
+    MainKey("watch-responder", "Watch a responder's screen."),
+    MainKey("show-overview", "Show the ground truth."),
+    MainKey("show-console", "Open your own console."),
+    MainKey("send-hint", "Send a hint to everyone."),
+    MainKey("inject-fault", "Inject an extra fault."),
+    MainKey("toggle-pause", "Pause or resume the drill."),
 )
 
 

@@ -19,7 +19,7 @@ from tui.modes.drill.screens import DebriefScreen
 from tui.modes.drill.state import DrillState
 from tui.shell import help_layout
 from tui.shell.footer import key_rows, preview_height, prompt_rows
-from tui.shell.help_entries import help_entries
+from tui.shell.help_entries import help_entries, main_entries
 from tui.shell.mode_set import ModeSet
 from tui.shell.painter import Painter
 from tui.state import Row, UiState
@@ -107,7 +107,8 @@ class Screen:
             replace(state, overlay="" if state.previous_overlay == "guide" else state.previous_overlay)
         )
         legend = self._modes.current(below).help(below).legend
-        keys, _ = help_layout.key_rows(help_entries(self._modes, below), -1, {}, ui, "", width - 1)
+        entries = [*main_entries(self._modes, below), *help_entries(self._modes, below)]
+        keys, _ = help_layout.key_rows(entries, -1, {}, ui, "", width - 1)
         return [((" ", ""), *row) for row in (*keys, (), *help_layout.legend_rows(legend, ui, "", width - 1))]
 
     def _render_bar(self, name: str, view: TeamView, ui: UiState, width: int) -> Row:

@@ -7,7 +7,6 @@ import pytest
 
 from tests.tui import sample_views as views
 from tests.tui.running_app import dashboard, painted, text_of
-from tui.modes.lab.keys import COMMON_KEYS
 
 pytestmark = pytest.mark.exhaustive
 
@@ -39,6 +38,6 @@ async def test_footer_and_first_page_of_help_have_the_common_keys_at_80x24():
         await pilot.press("?")
         await painted(pilot)
         _, heading, *rows = text_of(app, "overlay").splitlines()
-        assert "COMMON KEYS" in heading
-        for row, summary in zip(rows[: len(COMMON_KEYS)], COMMON_KEYS.values(), strict=True):
-            assert summary in row
+        assert "MAIN KEYS" in heading
+        keys = [row.strip("│▸ ").split("  ")[0] for row in rows]
+        assert keys[: keys.index("")] == ["p", "↑ ↓", "g", "x", "u", "H", "W", "7", "m", "tab", ":", "O", "q"]

@@ -134,6 +134,18 @@ async def test_wide_characters_survive_wrapping(drill: SteppedDrill, width: int)
     assert "田田x" in text_of(console)
 
 
+async def test_help_opens_with_the_main_keys_of_the_members_role(drill: SteppedDrill) -> None:
+    await drill.run_to_page()
+    for member in MEMBERS:
+        console = open_console(drill, member)
+        console.size = (80, 24)
+        press(console, "?")
+        page = text_of(console)
+        assert "MAIN KEYS" in page
+        assert ("Inject an extra fault." in page) == (member is INSTRUCTOR), page
+        assert ("Search all logs." in page) == (member is not INSTRUCTOR), page
+
+
 async def test_help_stops_scrolling_at_its_end_and_returns_to_the_previous_page(drill: SteppedDrill) -> None:
     await drill.run_to_page()
     console = open_console(drill, INSTRUCTOR)

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from tui.modes.debugger.keys import unavailable_actions
 from tui.modes.own.keys import with_descriptions
+from tui.modes.own.main_keys import PACKET_KEYS, REQUEST_KEYS
 from tui.modes.own.mode import ProgramDebuggerMode
 from tui.modes.own.request_debugger.controller import RequestDebuggerController
 from tui.modes.own.request_debugger.state import RequestsState
@@ -102,5 +103,5 @@ class RequestDebuggerMode(ProgramDebuggerMode):
 
     def help(self, ui: UiState) -> ModeHelp:
         if ui.mode_state(RequestsState).shows_packets:
-            return super().help(ui)
-        return ModeHelp(_LEGEND, hidden=(*unavailable_actions(ui), "drop-message"))
+            return super().help(ui)._replace(main_keys=PACKET_KEYS)
+        return ModeHelp(_LEGEND, hidden=(*unavailable_actions(ui), "drop-message"), main_keys=REQUEST_KEYS)
