@@ -77,10 +77,9 @@ def _fit_parts(ordered: list[TitlePart], free_width: int, separator_width: int) 
 
 def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
     lab = view.lab
-    faults = len(view.faults)
     parts: list[TitlePart] = [
         TitlePart(0, 0, _render_mode(view, ui)),
-        TitlePart(4, 4, [[(count(faults, "fault") if faults else "no faults", "warn" if faults else "dim")]]),
+        TitlePart(4, 4, _render_fault_count(view)),
         TitlePart(6, -1, [[("faultline", "title")]]),
         TitlePart(7, 5, [[(count(len(view.nodes), "node"), "dim")]]),
     ]
@@ -105,6 +104,20 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
     elif ui.mode == "LIVE" and not ui.armed:
         parts.append(TitlePart(2, 3, [[("disarmed", "warn")]]))
     return parts
+
+
+def _render_fault_count(view: ClusterView) -> list[list[Span]]:
+    """Count the active faults, and the `tune` commands that are still in force."""
+    faults = len(view.faults)
+    tunings = len(view.undoable_tunings)
+    wordings = [count(faults, "fault")]
+    if faults and tunings:
+        wordings = [f"{count(faults, 'fault')}, {count(tunings, 'tuning')}", count(faults + tunings, "change")]
+    elif tunings:
+        wordings = [count(tunings, "tuning")]
+    elif not faults:
+        return [[("no faults", "dim")]]
+    return [[(wording, "warn")] for wording in wordings]
 
 
 def _render_mode(view: ClusterView, ui: UiState) -> list[list[Span]]:

@@ -12,6 +12,7 @@ from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
 from tests.tui.row_text import lines
+from tests.tui.simulated_lab import SimulatedLab
 from tui.modes.debugger.panes import title as time_title
 from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.modes.debugger.view import DebugView
@@ -100,3 +101,11 @@ def test_all_tabs_are_labelled_from_80_columns(screen: str, tab: str, width: int
 
 def test_tab_is_never_shown_without_its_name() -> None:
     assert lines(title.rows(sample.healthy(), ui_state(screen="raft"), 70, 1))[0].endswith("   [2raft]")
+
+
+def test_tuning_in_force_is_counted() -> None:
+    simulated = SimulatedLab(seed=1)
+    simulated.run("tune threshold 9", 1)
+    assert "│ 1 tuning │" in told(simulated.view)
+    simulated.run("pause n2", 1)
+    assert "│ 1 fault, 1 tuning │" in told(simulated.view)
