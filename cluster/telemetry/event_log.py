@@ -31,6 +31,7 @@ from cluster.telemetry.log_lines import (
     display_end_reason,
 )
 from cluster.telemetry.overload import explain_resignation, is_starved
+from cluster.telemetry.own_clock import mark_own_clock
 from cluster.telemetry.suspicions import display_cause
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView
 from cluster.telemetry.violation_text import describe_check
@@ -176,7 +177,8 @@ def _describe_membership(event: events.MembershipReported, before: ClusterView, 
 
 def _describe_disk_stall(event: events.DiskStalled, before: ClusterView, after: ClusterView) -> LogLine:
     cause = "overload delayed a write" if is_starved(after, event.node) else "disk stalled"
-    return LogLine(event.at_us, event.node, "STALL", f"steps down: {cause} for {format_duration(event.duration_us)}")
+    length = format_duration(event.duration_us) + mark_own_clock(after, event.node, event.at_us, event.duration_us)
+    return LogLine(event.at_us, event.node, "STALL", f"steps down: {cause} for {length}")
 
 
 # ---- gossip and suspicion -----------------------------------------------------------------------------------------
@@ -200,12 +202,9 @@ def _describe_silence(view: ClusterView, event: events.SuspicionChanged) -> str:
     """Return `silent for 1.2 s`, or mark the figure as the observer's own if a pause or its clock may distort it."""
     silence = format_duration(event.silence_us)
     observer = view.nodes.get(event.node)
-    was_paused = observer is not None and observer.last_pause_us > 0
-    has_offset = observer is not None and observer.state is not None and observer.state.skew_us != 0
-    has_clock_fault = any(fault.node == event.node and (fault.skew_us or fault.drift != 1) for fault in view.plan.nodes)
-    if was_paused or has_offset or has_clock_fault:
+    if observer is not None and observer.last_pause_us:
         return f"counted {silence} of silence"
-    return f"silent for {silence}"
+    return f"silent for {silence}{mark_own_clock(view, event.node, event.at_us, event.silence_us)}"
 
 
 def _build_server_suspicion_line(suspicion: ClassifiedSuspicion) -> LogLine:
@@ -231,8 +230,9 @@ def _describe_rumour(event: events.RumourLearned, before: ClusterView, after: Cl
     return LogLine(event.at_us, event.origin, KIND_RUMOUR, event.text or event.key)
 
 
-def _describe_clock_gap(event: events.ClockGap, *_: ClusterView) -> LogLine:
-    return LogLine(event.at_us, event.node, "GAP", f"detected a local pause of {format_duration(event.gap_us)}")
+def _describe_clock_gap(event: events.ClockGap, before: ClusterView, after: ClusterView) -> LogLine:
+    length = format_duration(event.gap_us) + mark_own_clock(after, event.node, event.at_us, event.gap_us)
+    return LogLine(event.at_us, event.node, "GAP", f"detected a local pause of {length}")
 
 
 # ---- faults, commands and checks ------------------------------------------------------------------------------------

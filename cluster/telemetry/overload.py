@@ -12,6 +12,7 @@ from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.telemetry.events import RoleReported, SupervisorTick
 from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.own_clock import mark_own_clock
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, SchedulingDelay, UnexplainedElection
 
 # How long a delay or an election counts as recent.
@@ -57,6 +58,8 @@ def explain_resignation(view: ClusterView, event: RoleReported) -> str:
     """Return why a leader stepped down. The node itself cannot distinguish overload from a stalled disk."""
     if event.cause is not None and event.cause.code is RoleEvent.STORAGE_STALLED and is_starved(view, event.node):
         return "the overloaded machine delayed a write"
+    if event.cause is not None and event.cause.code in (RoleEvent.QUORUM_LOST, RoleEvent.STORAGE_STALLED):
+        return event.reason + mark_own_clock(view, event.node, event.at_us, event.cause.duration_ms * MS)
     return event.reason
 
 
