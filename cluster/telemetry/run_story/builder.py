@@ -20,6 +20,7 @@ from cluster.telemetry import events
 from cluster.telemetry.bounded import truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.own_clock import had_clock_fault
 from cluster.telemetry.reach import measure_reach
 from cluster.telemetry.rumours import is_new_rumour
 from cluster.telemetry.run_story import causes
@@ -335,7 +336,9 @@ def _on_suspicion(event: events.SuspicionChanged, before: ClusterView, view: Clu
         cause = causes.explain_clearing(view, event, suspects.pop(event.subject))
     else:
         return story
-    story = story.with_effect(cause, Effect(kind, event.at_us, pairs={event.node: {event.subject: event.at_us}}))
+    pairs = {event.node: {event.subject: event.at_us}}
+    effect = Effect(kind, event.at_us, pairs=pairs, counts={event.subject: 1}, last_us=event.at_us)
+    story = story.with_effect(cause, effect)
     return replace(story, suspicion_causes={**story.suspicion_causes, event.node: suspects})
 
 
@@ -405,6 +408,7 @@ def _on_clock_gap(event: events.ClockGap, before: ClusterView, view: ClusterView
     story = view.story
     began_us = event.at_us - event.gap_us
     is_injected = causes.is_stopped(event.node, [each for each in story.obstacles if each.outlasts(began_us)])
+    is_injected |= had_clock_fault(view, event.node, began_us)  # a jump looks like a pause
     if is_injected or began_us < story.stalled_us:  # many nodes report the same stall
         return story
     return replace(story, stall_count=story.stall_count + 1, stalled_us=event.at_us)

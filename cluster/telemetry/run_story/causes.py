@@ -192,10 +192,10 @@ def _list_obstacles_around(view: ClusterView, began_us: Micros, ended_us: Micros
 
 
 def _choose_obstacle(view: ClusterView, obstacles: Sequence[Obstacle], began_us: Micros) -> EntryId:
-    """Return the only cause among all obstacles, or among those that delay requests, or among the new ones."""
+    """Return the only cause among all obstacles, or among those that delay requests, are new, or both."""
     delaying = [each for each in obstacles if each.bad_links or each.bad_disks]
     new = [each for each in obstacles if lab_duration_us(view, each.began_us, began_us) < AFTERMATH_US]
-    for candidates in (obstacles, delaying, new):
+    for candidates in (obstacles, delaying, new, [each for each in new if each in delaying]):
         causes = {each.cause for each in candidates}
         if len(causes) == 1:
             return causes.pop()

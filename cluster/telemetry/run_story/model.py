@@ -68,11 +68,14 @@ _SUMMED_KINDS = frozenset(
 
 
 class Effect(msgspec.Struct, frozen=True):
-    """Something that `nodes` did or underwent. A merged effect has the time at which its last node joined.
+    """Something that `nodes` did or underwent. A merged effect has its first time, but a rumour has its last arrival.
 
     Attributes:
         text: A rumour, a warning, or the description of a violation or an exit.
-        pairs: When each observer made this decision about each peer. `list_effects` turns it into `subjects`.
+        pairs: When each observer first made this decision about each peer. `list_effects` turns it into `subjects`.
+        counts: How often the decision was made about each peer. `list_effects` keeps it only if one was repeated.
+        last_us: When the last of those decisions was made.
+        repeats: How often a node has sent the same warning again.
         duration_us: The lab time of `outage_count` outages, or of the slow periods.
     """
 
@@ -85,6 +88,14 @@ class Effect(msgspec.Struct, frozen=True):
     subjects: tuple[NodeId, ...] = ()
     duration_us: Micros = 0
     outage_count: int = 0
+    counts: dict[NodeId, int] = {}
+    last_us: Micros = 0
+    repeats: int = 0
+
+    @property
+    def decision_count(self) -> int:
+        """The number of decisions behind a result of `list_effects`."""
+        return sum(self.counts.values()) or len(self.nodes) * len(self.subjects)
 
 
 class Entry(msgspec.Struct, frozen=True):
@@ -141,6 +152,7 @@ class Story(msgspec.Struct, frozen=True):
         commit_cause: The entry under which the next commit will be reported, or None while writes commit.
         outage_cause: The cause of the outage that is under way, or None.
         outage_count, outage_us: The outages that have been added to entries.
+        slow_cause: The cause of the newest slow period.
         suspicion_causes: The cause of each current suspicion, by observer and peer.
         stall_count: How often nodes detected a pause that no fault explains, most recently at `stalled_us`.
     """
@@ -157,6 +169,7 @@ class Story(msgspec.Struct, frozen=True):
     suspicion_causes: dict[NodeId, dict[NodeId, EntryId]] = {}
     stall_count: int = 0
     stalled_us: Micros = 0
+    slow_cause: EntryId = ALONE
 
     @property
     def active_obstacles(self) -> list[Obstacle]:
@@ -200,18 +213,26 @@ def has_effect(entry: Entry, kind: EffectKind) -> bool:
 
 
 def list_effects(entry: Entry) -> list[Effect]:
-    """Return the effects in time order, with one for each group of observers that decided on the same peers."""
+    """Return the effects in the order in which they began."""
     effects = [effect for effect in entry.effects if not effect.pairs]
     for effect in entry.effects:
-        groups: dict[tuple[NodeId, ...], list[NodeId]] = {}
-        for observer, peers in effect.pairs.items():
-            groups.setdefault(tuple(sorted(peers)), []).append(observer)
-        for subjects, observers in groups.items():
-            # Use the median time, because an observer that was paused or joined later decides long after the others.
-            times_us = sorted(at_us for observer in observers for at_us in effect.pairs[observer].values())
-            at_us = times_us[(len(times_us) - 1) // 2]
-            effects.append(Effect(effect.kind, at_us, tuple(observers), subjects=subjects))
+        if effect.pairs:
+            effects += _group_decisions(effect)
     return sorted(effects, key=attrgetter("at_us"))
+
+
+def _group_decisions(effect: Effect) -> list[Effect]:
+    """Return one effect for each group of observers that decided on the same peers, or one in all if they flapped."""
+    if sum(effect.counts.values()) > sum(map(len, effect.pairs.values())):
+        return [replace(effect, nodes=tuple(effect.pairs), pairs={}, subjects=tuple(sorted(effect.counts)))]
+    groups: dict[tuple[NodeId, ...], list[NodeId]] = {}
+    for observer, peers in effect.pairs.items():
+        groups.setdefault(tuple(sorted(peers)), []).append(observer)
+    grouped = []
+    for subjects, observers in groups.items():
+        first_us = min(min(effect.pairs[observer].values()) for observer in observers)
+        grouped.append(Effect(effect.kind, first_us, tuple(observers), subjects=subjects))
+    return grouped
 
 
 def _count_pairs(entry: Entry) -> int:
@@ -227,6 +248,28 @@ def _sum_effects(old: Effect, new: Effect) -> Effect:
     )
 
 
+def _merge_effects(old: Effect, new: Effect) -> Effect:
+    pairs = dict(old.pairs)
+    for observer, peers in new.pairs.items():
+        pairs[observer] = peers | pairs.get(observer, {})
+    counts = dict(old.counts)
+    for subject, number in new.counts.items():
+        counts[subject] = counts.get(subject, 0) + number
+    merged = replace(
+        old,
+        at_us=min(old.at_us, new.at_us),
+        last_us=max(old.last_us, new.last_us),
+        nodes=tuple(dict.fromkeys(old.nodes + new.nodes)),
+        pairs=pairs,
+        counts=counts,
+    )
+    if old.kind is EffectKind.RUMOUR_ARRIVED:
+        return replace(merged, at_us=max(old.at_us, new.at_us))
+    if old.kind is EffectKind.WARNED and merged.nodes == old.nodes:
+        return replace(merged, repeats=old.repeats + 1)
+    return merged
+
+
 def _add_effect(entry: Entry, effect: Effect) -> Entry:
     effects = list(entry.effects)
     for index, old in enumerate(effects):
@@ -234,16 +277,11 @@ def _add_effect(entry: Entry, effect: Effect) -> Entry:
             effects[index] = _sum_effects(old, effect)
             return replace(entry, effects=tuple(effects))
         if old.kind is effect.kind and old.kind in _MERGED_KINDS and old.text == effect.text:
-            pairs = dict(old.pairs)
-            for observer, peers in effect.pairs.items():
-                known = pairs.get(observer, {})
-                # A suspicion that was cleared and has returned must be listed after its clearing.
-                pairs[observer] = known | peers if has_effect(entry, EffectKind.CLEARED) else peers | known
-            nodes = tuple(dict.fromkeys(old.nodes + effect.nodes))
-            effects[index] = replace(old, at_us=max(old.at_us, effect.at_us), nodes=nodes, pairs=pairs)
+            effects[index] = _merge_effects(old, effect)
             return replace(entry, effects=tuple(effects))
     if len(effects) < EFFECTS_MAX:
         return replace(entry, effects=(*effects, effect))
-    # The first effects show how it began, and the last ones how it stands. A sum could not be restored.
-    del effects[next(index for index in range(EFFECTS_MAX // 2, EFFECTS_MAX) if not effects[index].duration_us)]
+    # The first effects show how it began, and the last ones how it stands. A total could not be restored.
+    later = range(EFFECTS_MAX // 2, EFFECTS_MAX)
+    del effects[next(index for index in later if not (effects[index].duration_us or effects[index].pairs))]
     return replace(entry, effects=(*effects, effect), omitted=entry.omitted + 1)

@@ -8,7 +8,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.events import OpsCounted
 from cluster.telemetry.freeze import lab_us, machine_us
 from cluster.telemetry.run_story import causes
-from cluster.telemetry.run_story.model import Effect, EffectKind, EntryId, Story
+from cluster.telemetry.run_story.model import ALONE, Effect, EffectKind, EntryId, Story
 from cluster.telemetry.service_report import Periods
 from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import ClusterView
@@ -23,10 +23,19 @@ def on_operations(event: OpsCounted, before: ClusterView, view: ClusterView) -> 
     if slow_us <= 0 or not view.impact.meter.baseline.is_fast:
         return story
     began_us, ended_us = _locate_newest(event.service.slow_periods, event, view, slow_us)
-    cause = causes.explain_slowness(view, began_us, ended_us)
+    cause = _find_continued_cause(event.service.slow_periods, slow_us, story, began_us)
+    cause = cause or causes.explain_slowness(view, began_us, ended_us)
+    story = replace(story, slow_cause=cause)
     if not cause and not view.faults:  # a busy machine delays a response now and then
         return story
     return _add_effect(story, cause, Effect(EffectKind.RESPONSES_SLOW, began_us, duration_us=slow_us))
+
+
+def _find_continued_cause(periods: Periods, new_us: Micros, story: Story, began_us: Micros) -> EntryId:
+    """Return the cause of a slow period that has only grown, if that is still in place. It then has one figure."""
+    has_grown = any(end_us - begin_us > new_us for begin_us, end_us in periods[-1:])
+    is_in_place = any(each.cause == story.slow_cause and each.outlasts(began_us) for each in story.obstacles)
+    return story.slow_cause if has_grown and is_in_place else ALONE
 
 
 def _follow_outages(event: OpsCounted, view: ClusterView) -> Story:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Collection
 
 from cluster.commands import display_command
@@ -104,7 +105,11 @@ def shorten_fault(view: ClusterView, text: str, names_max: int) -> str:
 
 def describe_effect(view: ClusterView, effect: Effect, names_max: int = _NAMES_MAX) -> str:
     """Describe one result of `list_effects`. Lists of more than `names_max` nodes become counts."""
+    if effect.counts:
+        return _describe_flapping(view, effect, names_max)
     template = _EFFECT_TEXTS[effect.kind]
+    if effect.repeats:
+        template = f"{{nodes}} {format_count(max(1, len(effect.nodes)) + effect.repeats, 'warning')}: {{text}}"
     if effect.kind is EffectKind.RUMOUR_ARRIVED and not effect.text:
         is_complete = len(effect.nodes) + 1 == len(view.nodes)
         template = f"reached all {len(view.nodes)} nodes" if is_complete else "reached {nodes}"
@@ -123,8 +128,32 @@ def describe_effect(view: ClusterView, effect: Effect, names_max: int = _NAMES_M
     ).strip()
 
 
-def abbreviate_effect(effect: Effect) -> str:
-    """Describe an effect on the clients in few words. Return "" for any other effect."""
+def count_decisions(kind: EffectKind, total: int) -> str:
+    """Return `59 suspicions` or `55 suspicions cleared`."""
+    if kind is EffectKind.MARKED_FAILED:
+        return format_count(total, "failure verdict")
+    suspicions = format_count(total, "suspicion")
+    return f"{suspicions} cleared" if kind is EffectKind.CLEARED else suspicions
+
+
+def _describe_flapping(view: ClusterView, effect: Effect, names_max: int) -> str:
+    total = count_decisions(effect.kind, effect.decision_count)
+    if effect.kind is EffectKind.CLEARED:
+        return total
+    period = format_elapsed(lab_duration_us(view, effect.at_us, effect.last_us))
+    (first, first_count), *others = Counter(effect.counts).most_common()
+    # A node with bad links suspects each peer now and then, but all of them suspect it.
+    if len(effect.subjects) > 2 and first_count >= 2 * others[0][1]:
+        return f"{total} in {period}, most often of {view.name_of(first)}"
+    return f"{total} of {list_nodes(view, effect.subjects, names_max)} in {period}"
+
+
+def abbreviate_effect(view: ClusterView, effect: Effect) -> str:
+    """Describe a suspicion or an effect on the clients in few words. Return "" for any other effect."""
+    if effect.counts:
+        return count_decisions(effect.kind, effect.decision_count)
+    if effect.kind is EffectKind.SUSPECTED and len(effect.nodes) > 1:
+        return f"{list_nodes(view, effect.subjects, names_max=2)} suspected"
     if effect.kind is EffectKind.QUORUM_LOST:
         return "no quorum"
     if not effect.duration_us:

@@ -2,7 +2,8 @@
 
 Each entry of the story becomes a *block*, which has several *forms*, from the shortest to the complete one. The blocks
 that explain the present get their shortest form first, and then grow in turn. Older blocks take the remaining rows.
-A row with their number stands for the blocks that are omitted after the first one shown.
+A row with their number stands for the blocks that are omitted after the first one shown, and a form that
+omits effects ends in their number.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from cluster.telemetry.overload import RECENT_US
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
 from cluster.telemetry.run_story.wording import (
     abbreviate_effect,
+    count_decisions,
     describe_action,
     describe_delay,
     describe_effect,
@@ -41,8 +43,10 @@ _RECENT_BLOCKS = 3  # a fault, its repair and whatever the user did in between
 _GROUPS_MAX = 3  # the lines for one action's suspicions; the last one counts the remaining groups of observers
 _NAME_LIMITS = (4, 2, 1)  # the longest list of nodes in each wording of a line
 _SPACE_BEFORE_NUMBER = re.compile(r" (?=\d\S*$)")  # "term 11" and "for 5s" stay on one row
+_SPACE_BEFORE_UNIT = re.compile(r"(?<=\d) (?=m?s\b)")
 _DELAY_WIDTH = len("+212 ms")
 _ACTIVE = " active"
+_MORE = " …"  # marks omitted effects if there is no room for their number
 
 # The ranks of lines. The highest is dropped first.
 _ESSENTIAL, _MAJOR, _USEFUL, _MINOR = range(4)
@@ -85,6 +89,8 @@ class _Line(NamedTuple):
     rank: int = _ESSENTIAL
     keywords: str = ""  # for the filter, such as the names behind "7 nodes"
     shared_wording: str = ""  # for a row that it shares with other lines, if the `wordings` are too long for that
+    is_figure: bool = False  # it says how the clients fared
+    is_duration: bool = False  # it has a duration of its own, so a crowded row omits its delay
 
     def choose_text(self, width: int) -> str:
         """Return the first wording that fits, or else the shortest."""
@@ -99,6 +105,7 @@ class _Block(NamedTuple):
     is_active: bool = False
     is_pinned: bool = False  # it has a violation, or explains the current leader
     evicted_count: int = 0  # the entries that followed it, and that the story no longer holds
+    dropped_count: int = 0  # its effects that the story no longer holds
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -117,7 +124,7 @@ def draw_entries(view: ClusterView, entries: Sequence[Entry], width: int, height
     """Draw all of these actions with as many effects as fit. The earlier actions get spare rows first."""
     forms = []
     for entry in entries:
-        block = _Block(_build_heading(view, entry), tuple(_get_lines(view, entry)))
+        block = _Block(_build_heading(view, entry), tuple(_get_lines(view, entry)), dropped_count=entry.omitted)
         forms.append(_draw_forms(block, width))
     chosen = [each[_ESSENTIAL] for each in forms]
     for index, each in enumerate(forms):
@@ -125,6 +132,11 @@ def draw_entries(view: ClusterView, entries: Sequence[Entry], width: int, height
             if sum(map(len, chosen)) - len(chosen[index]) + len(form) <= height:
                 chosen[index] = form
     return [row for form in chosen for row in form]
+
+
+def bind_units(text: str) -> str:
+    """Keep each duration on one row when `text` is wrapped."""
+    return _SPACE_BEFORE_UNIT.sub("\N{NO-BREAK SPACE}", text)
 
 
 def title_suffix(view: ClusterView, max_width: int) -> Row:
@@ -170,6 +182,7 @@ def _build_blocks(view: ClusterView) -> Iterator[_Block]:
             is_active=entry.kind is ActionKind.FAULT and entry.faults[0] in view.faults,
             is_pinned=has_election and entry.kind is not ActionKind.START,
             evicted_count=evicted_counts.get(entry.id, 0),
+            dropped_count=entry.omitted,
         )
 
 
@@ -205,14 +218,12 @@ def _build_lines(view: ClusterView, entry: Entry) -> list[_Line]:
     for effect in effects:
         if effect not in counted[effect.kind]:
             lines.append(_build_line(view, entry, effect, by_kind[effect.kind]))
-        elif effect is counted[effect.kind][-1]:
+        elif effect is counted[effect.kind][0]:
             line = _build_line(view, entry, effect, by_kind[effect.kind])
-            lines.append(line._replace(wordings=(_count_decisions(counted[effect.kind]),)))
+            lines.append(line._replace(wordings=(_count_groups(counted[effect.kind]),), shared_wording=""))
     if entry.waiting:
         verb = pluralize(len(entry.waiting), "lacks", "lack")
         lines.append(_Line("now", (f"{list_nodes(view, entry.waiting)} {verb} it",), "○ ", ""))
-    if entry.omitted:
-        lines.append(_Line("", (count(entry.omitted, "more effect"),), "… ", "dim", _MINOR))
     return lines
 
 
@@ -238,7 +249,7 @@ def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequen
     is_alone = entry.kind is ActionKind.NONE
     topic = "leader" if effect.kind is EffectKind.ELECTED else effect.kind
     wordings = [describe_effect(view, effect, limit) for limit in _NAME_LIMITS]
-    shared_wording = abbreviate_effect(effect)
+    shared_wording = abbreviate_effect(view, effect)
     return _Line(
         time=_format_time(view, effect.at_us) if is_alone else describe_delay(view, entry, effect.at_us),
         wordings=(*wordings, shared_wording or shorten_elections(wordings[-1])),
@@ -247,20 +258,20 @@ def _build_line(view: ClusterView, entry: Entry, effect: Effect, similar: Sequen
         rank=rank,
         keywords=" ".join([topic, *map(view.name_of, effect.nodes + effect.subjects)]),
         shared_wording=shared_wording,
+        is_figure=bool(shared_wording) and not effect.subjects,
+        is_duration=bool(effect.duration_us),
     )
 
 
-def _count_decisions(effects: Sequence[Effect]) -> str:
-    total = sum(len(effect.nodes) * len(effect.subjects) for effect in effects)
-    return (
-        f"{count(total, 'suspicion')} cleared"
-        if effects[0].kind is EffectKind.CLEARED
-        else count(total, "other suspicion")
-    )
+def _count_groups(groups: Sequence[Effect]) -> str:
+    total = sum(group.decision_count for group in groups)
+    if groups[0].kind is EffectKind.CLEARED:
+        return count_decisions(EffectKind.CLEARED, total)
+    return count(total, "other suspicion")
 
 
 def _select_counted(groups: Sequence[Effect]) -> Sequence[Effect]:
-    """Return the groups of observers that share one line, the newest last."""
+    """Return the groups of observers that share one line, the oldest first."""
     if groups[0].kind is EffectKind.CLEARED:
         return groups if len(groups) > 1 else ()
     largest = sorted(groups, key=lambda group: len(group.nodes))[1 - _GROUPS_MAX :]
@@ -337,24 +348,36 @@ def _draw_forms(block: _Block, width: int) -> list[list[Row]]:
     """Return a form for each rank. The last has a row for every effect."""
     heading = _draw_heading(block, width)
     if width >= _SHARED_ROW_WIDTH_MIN:
-        aligned = [line._replace(time=line.time.rjust(_DELAY_WIDTH)) for line in block.lines]
+        aligned = block._replace(lines=tuple(line._replace(time=line.time.rjust(_DELAY_WIDTH)) for line in block.lines))
         shared = [_share_rows(aligned, width - 4, row_count) for row_count in (1, 2)]
         forms = [
             [_draw_in_one_row(block, width)],
             *(heading + _add_branches([[row] for row in each]) for each in shared),
         ]
-        return [*forms, heading + _draw_tree(block.lines, width)]
+        return [*forms, heading + _draw_tree(block, block.lines, width)]
     best = min(block.lines, key=lambda line: line.rank, default=None)
     return [
-        heading + _draw_tree([line for line in block.lines if line.rank <= rank or line is best], width)
+        heading + _draw_tree(block, [line for line in block.lines if line.rank <= rank or line is best], width)
         for rank in (_ESSENTIAL, _MAJOR, _USEFUL, _MINOR)
     ]
+
+
+def _mark_omitted(drawn: list[Row], block: _Block, shown_count: int, width: int) -> list[Row]:
+    """End the last row with the number of the block's effects that are not shown, if there are any."""
+    omitted = block.dropped_count + len(block.lines) - shown_count
+    if not omitted:
+        return drawn
+    *earlier, last = drawn or [()]
+    mark = f" ({omitted:,} more)"
+    if width_of(last) + len(mark) > width:
+        mark = _MORE
+    return [*earlier, (*clip(last, width - len(mark)), (mark, "dim"))]
 
 
 def _draw_line(line: _Line, time: str, width: int) -> list[Row]:
     prefix = f"{time} {line.glyph}"
     text = _SPACE_BEFORE_NUMBER.sub("\N{NO-BREAK SPACE}", line.choose_text(width - len(prefix)))
-    first, *others = wrap_to_rows(text, width, line.style, prefix)
+    first, *others = wrap_to_rows(bind_units(text), width, line.style, prefix)
     return [((f"{time} ", "dim"), (line.glyph, line.style), first[1]), *others]
 
 
@@ -378,13 +401,16 @@ def _draw_in_one_row(block: _Block, width: int) -> Row:
     if block.lines:
         row = (*clip(row, width // 2 + 4), (" → ", "line"))
         text_width = width - len(_ACTIVE) if block.is_active else width
-        row += _share_rows(block.lines, text_width - width_of(row), 1)[0]
+        row += _share_rows(block, text_width - width_of(row), 1)[0]
     return _add_status(row, block, width)
 
 
-def _draw_tree(lines: Sequence[_Line], width: int) -> list[Row]:
+def _draw_tree(block: _Block, lines: Sequence[_Line], width: int) -> list[Row]:
     time_width = max([_DELAY_WIDTH, *(len(line.time) for line in lines)])
-    return _add_branches([_draw_line(line, line.time.rjust(time_width), width - 4) for line in lines])
+    items = [_draw_line(line, line.time.rjust(time_width), width - 4) for line in lines]
+    if lines and (len(lines) < len(block.lines) or block.dropped_count):
+        items[-1] = _draw_line(lines[-1], lines[-1].time.rjust(time_width), width - 4 - len(_MORE))
+    return _mark_omitted(_add_branches(items), block, len(lines), width)
 
 
 def _add_branches(items: Sequence[Sequence[Row]]) -> list[Row]:
@@ -395,20 +421,28 @@ def _add_branches(items: Sequence[Sequence[Row]]) -> list[Row]:
     return drawn
 
 
-def _share_rows(lines: Sequence[_Line], width: int, row_count: int) -> list[Row]:
+def _share_rows(block: _Block, width: int, row_count: int) -> list[Row]:
     """Put the most important lines that fit into `row_count` rows, in their order."""
+    lines = block.lines
     short = {line: _shorten(line) for line in lines}
+    is_complete = not block.dropped_count and len(_pack([short[line] for line in lines], width)) <= row_count
+    text_width = width if is_complete else width - len(_MORE)
     kept: list[_Line] = []
     # Within a rank, the clients' figure comes first, because the nodes' cards show the suspicions too.
-    for candidate in sorted(lines, key=lambda line: (line.rank, not line.shared_wording)):
+    for candidate in sorted(lines, key=lambda line: (line.rank, not line.is_figure)):
         extended = [line for line in lines if line in kept or line is candidate]
-        if len(_pack([short[line] for line in extended], width)) <= row_count:
+        if len(_pack([short[line] for line in extended], text_width)) <= row_count:
             kept = extended
-    packed = _pack(kept, width)
-    return packed if len(packed) <= row_count else _pack([short[line] for line in kept], width)
+    # Who suspects is worth more than the other details, so the suspicions are shortened last.
+    mixed = [line if line.shared_wording and not line.is_figure else short[line] for line in kept]
+    choices = [_pack(each, text_width) for each in (kept, mixed, [short[line] for line in kept])]
+    packed = next((each for each in choices if len(each) <= row_count), choices[-1])
+    return _mark_omitted(packed, block, len(kept), width)
 
 
 def _shorten(line: _Line) -> _Line:
+    if line.is_duration:
+        line = line._replace(time="")
     if line.shared_wording:
         return line._replace(wordings=(line.shared_wording,))
     return line._replace(wordings=tuple(map(shorten_elections, line.wordings)))
@@ -418,8 +452,9 @@ def _pack(lines: Sequence[_Line], width: int) -> list[Row]:
     packed: list[Row] = []
     for line in lines:
         text = line.choose_text(width - len(f"{line.time} {line.glyph}"))
-        spans: Row = ((f"{line.time} ", "dim"), (line.glyph + text, line.style))
-        following: Row = ((f"{line.time.lstrip()} ", "dim"), spans[1])  # only a row's first delay is aligned
+        time = f"{line.time} " if line.time else ""
+        spans: Row = ((time, "dim"), (line.glyph + text, line.style))
+        following: Row = ((time.lstrip(), "dim"), spans[1])  # only a row's first delay is aligned
         if packed and width_of(packed[-1]) + 2 + width_of(following) <= width:
             packed[-1] += (("  ", ""), *following)
         else:

@@ -8,9 +8,11 @@ from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import EMPTY
+from cluster.text.durations import format_duration
 from tests.cluster.telemetry.run_story.runs import simulate
 from tests.cluster.telemetry.run_story.test_builder import RELEASED, elect, fault, lab, suspect
 from tests.tui.golden.scenes import view_at
+from tests.tui.simulated_lab import SimulatedLab
 from tui.modes.lab.panes import story
 from tui.state import UiState
 from tui.widgets.drawing.spans import text_of, width_of
@@ -100,6 +102,36 @@ def test_violation_and_current_election_stay_visible_after_later_actions():
 def test_late_observer_does_not_change_the_delay():
     view = lab(fault(1000, 1, "crash n3"), suspect(1440, "n1", "n3"), suspect(7000, "n2", "n3"))
     assert "+440 ms φ n1 n2 suspect n3" in draw(view)
+
+
+def test_flapping_detector_has_its_first_time_and_its_count():
+    simulated = SimulatedLab(seed=1)
+    times_us = [each.at_us for each in simulated.run("loss n3 70%", 10)]
+    view = simulated.view
+    assert len(times_us) > 8  # the number of pairs that include n3
+    delay = format_duration(times_us[0] - view.faults[1].fault.at_us)
+    assert f"+{delay} φ {len(times_us)} suspicions" in draw(view, (78, 4))
+
+
+def test_shared_line_has_the_time_of_the_first_observer():
+    suspicions = [suspect(ms, observer, "n5") for ms, observer in ((1300, "n2"), (1500, "n1"), (1700, "n3"))]
+    assert "+300 ms φ n1 n2 n3 suspect n5" in draw(lab(fault(1000, 1, "crash n5"), *suspicions, size=5))
+
+
+def test_repeated_warning_has_its_first_time_and_its_count():
+    view = lab(*(e.NodeWarning("n2", second * SECOND, "low disk") for second in (2, 3, 4)))
+    assert "00:02 ! n2 3 warnings: low disk" in draw(view)
+
+
+@pytest.mark.parametrize(
+    ("size", "ending"), [((64, 1), "term 2 (2 more)"), ((38, 2), "leader …"), ((78, 20), "n2 n3 suspect n1")]
+)
+def test_omitted_effects_are_counted(size, ending):
+    suspicions = [suspect(1400, observer, "n1") for observer in ("n2", "n3")]
+    resignation = e.RoleReported("n1", 1150 * MS, "follower", 1, None, "")
+    view = lab(fault(1000, 1, "pause n1"), resignation, elect(1200, "n2", 2), *suspicions)
+    text = text_of(story.draw_entries(view, view.story.entries[1:], *size))
+    assert text.endswith(ending)
 
 
 def test_rows_are_reused_until_the_story_changes():
