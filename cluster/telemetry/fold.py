@@ -25,6 +25,7 @@ from cluster.telemetry.event_log import with_log_line
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
 from cluster.telemetry.impact.builder import with_evicted_entries, with_interval, with_older_fault
+from cluster.telemetry.impact.suspected import with_suspicion_history
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
 from cluster.telemetry.log_entries import with_reported_log, with_truncation
 from cluster.telemetry.outages import with_connectivity, with_process_change
@@ -81,6 +82,7 @@ def fold_all(view: ClusterView, batch: Iterable[events.Event]) -> ClusterView:
 
 def _apply(view: ClusterView, event: events.Event) -> ClusterView:
     after = with_story(event, view, with_log_line(event, view, HANDLERS[type(event)](view, event)))
+    after = with_suspicion_history(event, view, after)
     if after.story.last_id > view.story.last_id:
         return with_evicted_entries(after, view.story)
     return after

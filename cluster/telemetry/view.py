@@ -38,7 +38,7 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteReported,
 )
-from cluster.telemetry.impact.model import Impact
+from cluster.telemetry.impact.model import Impact, SuspicionHistory
 from cluster.telemetry.log_lines import LogLine
 from cluster.telemetry.run_story.model import Story
 from cluster.telemetry.servers import ServerInfo, build_server_dialect
@@ -383,6 +383,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     alarm_counts: dict[str, dict[SuspicionCause, int]] = {}  # all suspicions by detector, including shadow detectors
     impact: Impact = Impact()
     older_faults: tuple[PastFault, ...] = ()  # those before `past_faults`, which only the Faults screen needs
+    suspicion_history: SuspicionHistory = SuspicionHistory()
 
     @property
     def has_user_nodes(self) -> bool:

@@ -80,7 +80,7 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     t.press("u")
     t.until(*HEALTHY[:2], "no faults", r"last undo", gone="PAUSED")
     t.press("6")
-    t.until(r"#1 . partition .*[█▒].* (outage|failed|slow|harm)", r"▸#2 . pause", "hurt most|Worst: ", "h Heal")
+    t.until(r"#1 . partition .*[█▒].* (outage|failed|error|slow|harm)", r"▸#2 . pause", "hurt most|Worst: ", "h Heal")
     t.press("Up")
     t.until(r"─ #1 partition .* healed after", r"★ n\d becomes leader")
     t.press("1")

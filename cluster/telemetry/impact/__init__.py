@@ -8,5 +8,6 @@ faults were needed.
 
 An *episode* is the harm during one set of faults, or one outage during which faults begin and end.
 
-`run_story` has the other half of what followed a fault: the elections and the suspicions.
+`run_story` has the other half of what followed a fault: the elections and the suspicions. `suspected` records who
+was suspected when, for the same time axis.
 """

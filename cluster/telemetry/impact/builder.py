@@ -8,12 +8,12 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.bounded import keep_newest
-from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.events import FaultBegan, SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.impact.meter import measure, take_reading, with_totals
 from cluster.telemetry.impact.model import Episode, Harm, Impact, Interval, Level, Reading, Source, Tally
 from cluster.telemetry.run_story.causes import AFTERMATH_US
-from cluster.telemetry.run_story.model import Entry, Story, list_effects
+from cluster.telemetry.run_story.model import ALONE, Entry, Story, list_effects
 from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import FAULTS_MAX, PAST_FAULTS_MAX, SAMPLE_INTERVAL_US, ClusterView, PastFault
@@ -99,13 +99,14 @@ def _with_harm(view: ClusterView, reading: Reading) -> ClusterView:
     present = _list_faults(view, interval.began_us, interval.ended_us)
     faults = _add_recent_faults(view, present, interval)
     meter, harm = measure(impact.meter, reading, length_us, has_faults=bool(faults))
-    if not faults and (harm.outage_us or harm.slow_us):
-        faults = tuple(sorted(_list_faults(view, interval.ended_us, interval.ended_us + _LEAD_US)))
+    earlier = impact.intervals[:position]
+    is_after_outage = bool(earlier) and earlier[-1].level is Level.OUTAGE
+    is_outage_start = 0 < harm.outage_us < _LEAD_US and not is_after_outage  # no whole outage is this short
+    if is_outage_start or (not faults and (harm.outage_us or harm.slow_us)):
+        faults = tuple(sorted({*faults, *_list_faults(view, interval.ended_us, interval.ended_us + _LEAD_US)}))
 
     interval = replace(interval, level=classify_harm(harm))
-    earlier = impact.intervals[:position]
     if harm.cost_us and faults:
-        is_after_outage = bool(earlier) and earlier[-1].level is Level.OUTAGE
         impact = _add_to_episode(impact, interval, harm, faults, is_after_outage=is_after_outage)
         impact = _add_to_tallies(impact, harm, faults)
     elif interval.rate and present:
@@ -187,6 +188,18 @@ def _add_healthy_time(impact: Impact, length_us: Micros, faults: set[int]) -> Im
         if not tally.total.cost_us:
             changed[fault_id] = replace(tally, healthy_us=tally.healthy_us + length_us)
     return _with_tallies(impact, changed)
+
+
+def with_unexplained_suspicion(view: ClusterView, event: SuspicionChanged) -> ClusterView:
+    """Count a suspicion for every active fault, if the story has put it under none of them."""
+    if view.story.suspicion_causes.get(event.node, {}).get(event.subject) != ALONE:
+        return view
+    changed = {}
+    for fault_id in sorted(_list_faults(view, event.at_us, event.at_us)):
+        tally = view.impact.tallies.get(fault_id, Tally())
+        first_us = min(tally.unexplained_us or event.at_us, event.at_us)
+        changed[fault_id] = replace(tally, unexplained_count=tally.unexplained_count + 1, unexplained_us=first_us)
+    return replace(view, impact=_with_tallies(view.impact, changed)) if changed else view
 
 
 def _with_tallies(impact: Impact, changed: dict[int, Tally]) -> Impact:

@@ -6,7 +6,7 @@ from enum import StrEnum, auto
 
 import msgspec
 
-from cluster.core.types import MS, Micros
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.run_story.model import Entry
 
 # A late response is still a response, so ten seconds of them rank like an outage of one second.
@@ -128,6 +128,8 @@ class Tally(msgspec.Struct, frozen=True, array_like=True):
         partners: The first faults with which it shares harm.
         healthy_us: For how long requests succeeded as usual, before its first harm.
         entries: Its entries that the story no longer holds.
+        unexplained_count: The suspicions that began while it was active, and for which the story has no cause.
+        unexplained_us: When the first of those began.
     """
 
     alone: Harm = Harm()
@@ -135,6 +137,8 @@ class Tally(msgspec.Struct, frozen=True, array_like=True):
     partners: tuple[int, ...] = ()
     healthy_us: Micros = 0
     entries: tuple[Entry, ...] = ()
+    unexplained_count: int = 0
+    unexplained_us: Micros = 0
 
     @property
     def total(self) -> Harm:
@@ -169,3 +173,33 @@ class Impact(msgspec.Struct, frozen=True):
     @property
     def newest_reading(self) -> Reading:
         return self.waiting[-1] if self.waiting else self.meter.reading
+
+
+class Accuracy(StrEnum):
+    """How a suspicion compares with the real state of its subject."""
+
+    RIGHT = auto()  # it is down or unreachable
+    PAUSED = auto()  # it is silent, but alive
+    FALSE = auto()
+
+
+class SuspectedPeriod(msgspec.Struct, frozen=True, array_like=True):
+    """A period in which each subject had this many observers that suspected it. `ended_us` is 0 while it lasts."""
+
+    began_us: Micros
+    ended_us: Micros
+    observer_counts: dict[NodeId, int]
+
+
+class SuspicionHistory(msgspec.Struct, frozen=True):
+    """Who was suspected when.
+
+    Attributes:
+        current: The suspicions that have not been cleared, by observer and subject.
+        periods: The periods with any suspicion of each accuracy, oldest first.
+        forgotten_us: The end of the newest period that was dropped from `periods`.
+    """
+
+    current: dict[NodeId, dict[NodeId, Accuracy]] = {}
+    periods: dict[Accuracy, tuple[SuspectedPeriod, ...]] = {}
+    forgotten_us: dict[Accuracy, Micros] = {}

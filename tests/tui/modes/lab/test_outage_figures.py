@@ -118,13 +118,25 @@ def test_hiccup_is_not_blamed_on_a_fault_that_ended_long_ago():
     assert read(run.view())[-1][1:] == ["requests work again after an outage of 150 ms"]
 
 
-def test_narrow_pane_shows_the_election_and_the_outage():
+def test_narrow_pane_shows_the_election_the_suspicion_and_the_outage():
     run = Run().begin("pause n1")
-    run.events += [elect(2_200, "n2", 2), suspect(2_400, "n2", "n1")]
+    run.events += [elect(2_200, "n2", 2), *(suspect(2_400, observer, "n1") for observer in ("n2", "n3"))]
     view = run.write(1_000).write(10, until_ms=4_000).view()
-    text = joined_text(story.rows(view, UiState(), 78, 2))
+    text = joined_text(story.rows(view, UiState(), 78, 3))
     assert "n2 becomes leader" in text
+    assert "n2 n3 suspect n1" in text
     assert "outage: 1.0 s" in text
+
+
+def test_outage_that_begins_just_before_its_fault_is_not_split():
+    run = Run().begin("skew n2").write(10, until_ms=4_460).record("invoke").wait(45).begin("pause n1", 2)
+    tallies = run.wait(955).record("ok").end(2).write(10, until_ms=8_000).view().impact.tallies
+    assert (tallies[1].alone.outage_us, tallies[2].total.outage_us) == (0, 1_000 * MS)
+
+
+def test_slow_period_stays_under_one_fault_when_another_begins():
+    run = Run().begin("disk n1 slow").write(200, until_ms=4_000).begin("skew n2", 2).write(200, until_ms=8_000)
+    assert run.end().write(10, until_ms=10_000).figures()[2] == ["responses are slow for 6.0 s"]
 
 
 def test_freeze_is_no_outage():

@@ -23,6 +23,7 @@ WINDOW_MIN_US = 30 * SECOND_US
 WINDOW_MAX_US = 600 * SECOND_US
 # The timeline reaches back far enough to show this many leader terms.
 TERMS_SHOWN = 6
+FORGOTTEN_CELL: Span = ("?", "dim")  # a time whose records the view no longer holds
 _MARGINS_WIDTH = len(" ▶ now ")
 
 
@@ -105,6 +106,9 @@ def draw_leaders(view: ClusterView, first: Micros, span: Micros, bar_width: int,
     def column(at_us: Micros) -> int:
         return min(bar_width, max(0, (at_us - first) * bar_width // span))
 
+    if view.leader_terms_total > len(view.leader_terms):
+        forgotten_width = column(view.leader_terms[0].began_us)
+        cell_spans[:forgotten_width] = [FORGOTTEN_CELL] * forgotten_width
     for leader_term in view.leader_terms:
         end = leader_term.ended_us or view.now_us
         if end > first and leader_term.began_us <= first + span:
@@ -210,6 +214,8 @@ def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Spa
     """Summarize the number of leader terms and the time without a leader."""
     gap_lengths = [_measure_us(view, gap) for gap in gaps]
     leaders = count(len(view.leader_terms), "leader term")
+    if view.leader_terms_total > len(view.leader_terms):
+        leaders = f"Last {len(view.leader_terms)} of {count(view.leader_terms_total, 'leader term')}"
     if not view.leader_terms:
         return [(f"No leader yet, {duration(sum(gap_lengths))} after start", "warn")]
     if not gap_lengths:

@@ -1,6 +1,6 @@
-"""Draws the rows that share the timeline's axis: its labels, a fault's span, and the rate of successful requests.
+"""Draws the rows that share the timeline's axis: its labels, a fault's span, the suspicions and the request rate.
 
-Neither a fault nor an outage is ever rounded away: each takes at least one cell.
+No fault, outage or suspicion is ever rounded away: each takes at least one cell.
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from operator import attrgetter
 
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.impact.builder import classify_harm, is_schedule
+from cluster.telemetry.impact.builder import INTERVALS_MAX, classify_harm, is_schedule
 from cluster.telemetry.impact.model import Interval, Level, Tally
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.fault_selection import Fault
-from tui.modes.lab.panes.leader_timeline import draw_leaders
+from tui.modes.lab.panes.leader_timeline import FORGOTTEN_CELL, draw_leaders
 from tui.state import Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import format_clock, merge_spans
@@ -113,6 +113,12 @@ class Chart:
         length_us = self._find_time_us(self._past_width) - self._first_us
         return draw_leaders(self._view, self._first_us, length_us, self._past_width, ascii=ascii)
 
+    def find_columns(self, began_us: Micros, ended_us: Micros) -> range:
+        """Return the columns that a period touches, up to the present. An `ended_us` of 0 means that it lasts."""
+        first = self._find_column(min(began_us, self._view.now_us))
+        last = self._find_column(ended_us or self._view.now_us)
+        return range(max(0, first), min(self._past_width, last + 1))
+
     def draw_rate(self, height: int, *, ascii: bool) -> list[list[Span]]:
         bars = BARS_ASCII if ascii else BARS
         steps = len(bars) - 1
@@ -126,4 +132,8 @@ class Chart:
             for row in reversed(drawn):
                 row.append((bars[min(steps, filled)], style))
                 filled = max(0, filled - steps)
+        intervals = self._view.impact.intervals
+        if len(intervals) == INTERVALS_MAX:
+            for column in self.find_columns(0, intervals[0].began_us)[:-1]:
+                drawn[-1][column] = FORGOTTEN_CELL
         return [merge_spans(row) for row in drawn]

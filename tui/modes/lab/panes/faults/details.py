@@ -10,34 +10,40 @@ from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import fault_remaining_us
-from tui.modes.lab.panes.fault_selection import Fault
+from tui.modes.lab.panes.fault_selection import Fault, list_faults
 from tui.modes.lab.panes.faults.wording import (
     describe_harm,
+    describe_overlap,
     is_too_new,
     list_entries,
-    list_numbers,
     name_fault,
     summarize_harm,
 )
-from tui.modes.lab.panes.story import draw_entries
+from tui.modes.lab.panes.story import bind_units, draw_entries
 from tui.state import Row, UiState
 from tui.widgets.drawing.rule import render_rule
-from tui.widgets.drawing.spans import duration, wrap_to_rows
+from tui.widgets.drawing.spans import count, duration, wrap_to_rows
 
 
 def draw_details(view: ClusterView, ui: UiState, fault: Fault, width: int, height: int) -> list[Row]:
     title: Row = ((f"#{fault.id} {name_fault(view, fault).fitted(width // 2)}", "title"),)
     status = _describe_status(view, fault)
     captions: list[Row] = [((status, "dim"),)]
-    if fault.start.by and not ui.presenting:
-        captions.insert(0, ((f"{status}, by {mask_controls(fault.start.by)}", "dim"),))
+    if fault.start.by and not ui.presenting and _has_several_senders(view):
+        sender = mask_controls(fault.start.by)
+        captions[:0] = [((f"{status}, {words} {sender}", "dim"),) for words in ("injected by", "sent by")]
     drawn: list[Row] = [((" ", ""), *render_rule(title, width - 2, *captions))]
     drawn += _draw_harm(view, fault, width)
     notes = _list_notes(view, fault)
     drawn += draw_entries(view, list_entries(view, fault), width, height - len(drawn) - bool(notes))
     if notes:
-        drawn += wrap_to_rows(" ".join(notes), width - 1, "dim", " ", lines_max=max(1, height - len(drawn)))
+        drawn += wrap_to_rows(bind_units(" ".join(notes)), width - 1, "dim", " ", lines_max=max(1, height - len(drawn)))
     return drawn[:height]
+
+
+def _has_several_senders(view: ClusterView) -> bool:
+    """Return whether a reader could wonder who injected a fault."""
+    return len({*view.clients, *(fault.start.by for fault in list_faults(view).values())}) > 1
 
 
 def _describe_status(view: ClusterView, fault: Fault) -> str:
@@ -55,18 +61,21 @@ def _draw_harm(view: ClusterView, fault: Fault, width: int) -> list[Row]:
     is_measured = tally.healthy_us and view.impact.meter.reading.source is Source.WORKLOAD
     if is_measured and not tally.total.cost_us and not is_too_new(view, fault):
         return [((" Clients: ", "dim"), ("requests kept succeeding", "good"))]
-    parts = [(" Clients: ", tally.alone)]
+    if not tally.total.cost_us:
+        return []
+    text = bind_units(describe_harm(view, tally.total))
+    drawn = wrap_to_rows(text, width - 1, summarize_harm(tally.total).style, " Clients: ", lines_max=2)
     if tally.partners:
-        parts = [(" Alone: ", tally.alone), (f" With {list_numbers(tally.partners)}: ", tally.shared)]
-    drawn = []
-    for prefix, harm in parts:
-        if harm.cost_us:
-            drawn += wrap_to_rows(describe_harm(view, harm), width - 1, summarize_harm(harm).style, prefix, lines_max=2)
+        drawn.append(((" Overlap: ", "dim"), (describe_overlap(tally), "")))
     return drawn
 
 
 def _list_notes(view: ClusterView, fault: Fault) -> list[str]:
     notes = []
+    tally = view.impact.tallies.get(fault.id, Tally())
+    if tally.unexplained_count:
+        delay = duration(lab_duration_us(view, fault.start.at_us, tally.unexplained_us))
+        notes.append(f"Cause unclear: {count(tally.unexplained_count, 'suspicion')} from +{delay} on.")
     if fault.end is not None and fault.end.no_effect:
         notes.append(f"No effect: {fault.end.no_effect}.")
     if fault.end is not None and fault.end.residue:

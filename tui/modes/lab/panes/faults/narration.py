@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.impact.builder import find_worst, list_main_faults
+from cluster.telemetry.impact.builder import find_worst, is_schedule, list_main_faults
 from cluster.telemetry.impact.model import Impact, Source
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
 from tui.modes.lab.panes.fault_selection import list_faults
 from tui.modes.lab.panes.faults.wording import describe_harm, list_numbers, name_fault, summarize_harm
+from tui.modes.lab.panes.story import bind_units
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit
 from tui.widgets.narration import fits_narration, wrap_narration
@@ -22,7 +23,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     is_violated = has_violation(view)
     key = (is_violated, ui.presenting, ui.ascii, width, height)
     if key not in cache:
-        wordings = [_VIOLATION] if is_violated else _describe_worst(view)
+        wordings = [_VIOLATION] if is_violated else [bind_units(each) for each in _describe_worst(view)]
         text = next((each for each in wordings if fits_narration(each, ui, width, height)), wordings[-1])
         drawn = wrap_narration(text, "bad" if is_violated else "text", ui, width, height)
         cache[key] = fit(drawn, width, height, ascii=ui.ascii)
@@ -36,6 +37,11 @@ def _get_cache(impact: Impact) -> dict[object, list[Row]]:
 
 def has_violation(view: ClusterView) -> bool:
     return any(check.state == "violated" for check in view.checks.values())
+
+
+def has_rivals(view: ClusterView) -> bool:
+    """Return whether there are several faults to rank."""
+    return sum(not is_schedule(fault.start) for fault in list_faults(view).values()) > 1
 
 
 def list_worst_faults(view: ClusterView) -> list[int]:
@@ -55,7 +61,11 @@ def _describe_worst(view: ClusterView) -> list[str]:
     names = join_words([f"#{each} {name_fault(view, faults[each]).fitted(_NAME_WIDTH)}" for each in main])
     summary = summarize_harm(worst.harm).wordings[0]
     if len(worst.costs_us) == 1:
-        return [f"{names} hurt most: {harm}." for harm in (describe_harm(view, worst.harm), summary)]
+        tally = view.impact.tallies[main[0]]
+        lead = f"{names} hurt most:" if has_rivals(view) else f"After {names}:"
+        overlap = f" {list_numbers(tally.partners)} overlapped with part of it." if tally.partners else ""
+        harms = (describe_harm(view, tally.total), summarize_harm(tally.total).wordings[0])
+        return [f"{lead} {harm}.{overlap}" for harm in harms]
     if len(main) == 1:
         others = list_numbers(sorted(worst.costs_us.keys() - main))
         return [f"Worst: {summary}, during {names}. {others} overlapped with part of it."]

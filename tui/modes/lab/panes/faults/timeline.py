@@ -1,4 +1,4 @@
-"""The FAULTS pane: each fault's span, the leader and the requests on one axis, above the selected fault's details.
+"""The FAULTS pane: the faults, leaders, suspicions and requests on one axis, above the selected fault's details.
 
 If the faults do not fit, those around the selection set the axis. The worst and the active ones keep a row too.
 """
@@ -10,15 +10,15 @@ from collections.abc import Sequence
 from cluster.commands.verb import FaultDisplay
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import MS
-from cluster.telemetry.impact.builder import find_worst
-from cluster.telemetry.impact.model import Impact, Source
+from cluster.telemetry.impact.model import Accuracy, Impact, Source
 from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.fault_selection import Fault, list_faults, selected_fault_id
 from tui.modes.lab.panes.faults.chart import Chart
 from tui.modes.lab.panes.faults.details import draw_details
-from tui.modes.lab.panes.faults.narration import has_violation, list_worst_faults
-from tui.modes.lab.panes.faults.wording import name_fault, summarize_harm, summarize_outcome
+from tui.modes.lab.panes.faults.narration import has_rivals, has_violation, list_worst_faults
+from tui.modes.lab.panes.faults.suspicions import draw_suspicions, list_accuracies
+from tui.modes.lab.panes.faults.wording import name_fault, summarize_outcome
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, format_number, pad, width_of, window_around
@@ -38,7 +38,8 @@ _REDRAW_US = 1_000 * MS  # for the ages, if no interval is measured meanwhile
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     cache = _get_cache(view.impact)
-    content = (view.lab, view.faults, view.past_faults, view.story.entries, view.leader_terms, view.speeds)
+    histories = (view.past_faults, view.story.entries, view.leader_terms, view.suspicion_history, view.speeds)
+    content = (view.lab, view.clients, view.faults, histories)
     options = (ui.mode_state(LabState).selected_fault_id, ui.ascii, ui.observer, ui.presenting, width, height)
     key = (content, options, has_violation(view), (view.now_us - view.impact.meter.reading.at_us) // _REDRAW_US)
     if not cache or cache[0][0] != key:
@@ -61,12 +62,13 @@ class _Timeline:
         self._selected = selected_fault_id(view, ui)
         self._worst = list_worst_faults(view)
         self._chart_left = min(_NAME_WIDTH_MAX, width // 4 + 6)
-        self._outcome_left = width - min(_OUTCOME_WIDTH_MAX, width // 4 + 3)
+        self._outcome_left = width - min(_OUTCOME_WIDTH_MAX, width // 4 + 4)
 
     def draw(self, height: int) -> list[Row]:
         view = self._view
         details_height = min(height // 2 - 1, max(_DETAILS_HEIGHT, height // 3))
-        room = height - details_height - 1 - bool(view.leader_terms)
+        accuracies = list_accuracies(view)
+        room = height - details_height - 1 - bool(view.leader_terms) - len(accuracies)
         rate_height = max(1, min(_RATE_HEIGHT_MAX, room // 4))
         nearby, pinned = self._choose_faults(max(1, room - rate_height))
         has_newest = not nearby or nearby[-1] == max(self._faults)
@@ -81,8 +83,9 @@ class _Timeline:
             drawn += [(), ((" No faults yet.", "title"), *hint), ()]
         if view.leader_terms:
             drawn.append(self._join([(" leader", "dim")], chart.draw_leaders(ascii=self._ui.ascii)))
+        drawn += [self._draw_suspicions(chart, accuracy) for accuracy in accuracies]
         drawn += self._draw_rate(chart, rate_height)
-        if height - len(drawn) > details_height + 1:
+        if height - len(drawn) > details_height + 2:
             drawn.append(())
         if shown:
             drawn += draw_details(view, self._ui, self._faults[self._selected], self._width, height - len(drawn))
@@ -129,16 +132,18 @@ class _Timeline:
     def _draw_outcome(self, fault: Fault) -> Row:
         width = self._width - self._outcome_left
         outcome = summarize_outcome(self._view, fault)
-        text = outcome.fitted(width)
-        if fault.id not in self._worst:
-            return ((text, outcome.style),)
-        if len(self._worst) > 1:  # their totals can include other episodes, and would seem to rank them
-            harm = summarize_harm(find_worst(self._view.impact).harm)
-            text = f"{harm.wordings[-1]}, shared"
-            outcome = harm
+        # Faults that share the worst harm are not ranked, and one fault has no rival.
+        if self._worst != [fault.id] or not has_rivals(self._view):
+            return ((outcome.fitted(width), outcome.style),)
+        text = outcome.wordings[0]
         if len(text + _WORST) < width:
             return (f"{text} ", outcome.style), (_WORST, "badge.bad")
-        return ((text, "badge.bad"),)
+        return ((outcome.fitted(width), "badge.bad"),)
+
+    def _draw_suspicions(self, chart: Chart, accuracy: Accuracy) -> Row:
+        name, bar, subjects = draw_suspicions(self._view, chart, accuracy)
+        summary = subjects.fitted(self._width - self._outcome_left)
+        return self._join([(f" {name}", "dim")], bar, [(summary, subjects.style)])
 
     def _draw_rate(self, chart: Chart, height: int) -> list[Row]:
         impact = self._view.impact

@@ -40,14 +40,18 @@ def name_fault(view: ClusterView, fault: Fault) -> Label:
         command = name_servers(view, shorten_fault(view, text, names_max))
         command = mask_controls(omit_duration(command))
         wordings += [command, command.partition(" | ")[0] if command.count("|") == 1 else command]
+    # The details have the whole command, so a narrow row omits a last argument such as "200ms".
+    *words, last = wordings[-1].split() or [""]
+    if len(words) > 2 and last[:1].isdigit():
+        wordings.append(" ".join(words))
     return Label(tuple(wordings))
 
 
-def list_numbers(fault_ids: Sequence[int]) -> str:
+def list_numbers(fault_ids: Sequence[int], conjunction: str = "and") -> str:
     numbers = [f"#{fault_id}" for fault_id in fault_ids]
     if len(numbers) > PARTNERS_MAX // 2:  # the list may be incomplete, so give no count
         numbers[PARTNERS_MAX // 2 - 1 :] = ["others"]
-    return join_words(numbers)
+    return join_words(numbers, conjunction)
 
 
 def list_entries(view: ClusterView, fault: Fault) -> list[Entry]:
@@ -71,10 +75,10 @@ def summarize_harm(harm: Harm) -> Label:
     if harm.outage_us >= max(harm.failing_us, harm.delay_cost_us):
         return Label((f"{duration(harm.outage_us)} outage",), "bad")
     if harm.failing_us >= harm.delay_cost_us:
-        return Label((f"{count(harm.failed, 'request')} failed", f"{harm.failed} failed"), "warn")
+        return Label((f"{count(harm.failed, 'request')} failed", count(harm.failed, "error")), "warn")
     if _is_mostly_mild(harm):
-        return Label((f"slower for {duration(harm.slower_us)}", f"{duration(harm.slower_us)} slower"), "warn")
-    return Label((f"slow for {duration(harm.slow_us)}", f"{duration(harm.slow_us)} slow"), "warn")
+        return Label((f"slower for {duration(harm.slower_us)}", "slower"), "warn")
+    return Label((f"slow for {duration(harm.slow_us)}", "slow"), "warn")
 
 
 def _is_mostly_mild(harm: Harm) -> bool:
@@ -108,21 +112,26 @@ def summarize_outcome(view: ClusterView, fault: Fault) -> Label:
     tally = view.impact.tallies.get(fault.id, Tally())
     if not tally.total.cost_us:
         return _summarize_harmless(view, fault, tally)
-    if not tally.partners:
-        return summarize_harm(tally.alone)
-    partners = list_numbers(tally.partners)
-    # The two parts are never added up: "with #2" would blame #2 for harm that was over before #2 began.
+    # An outage during which another fault begins or ends is still one outage, so the figure is the total.
+    summary = summarize_harm(tally.total)
     if tally.alone.cost_us >= tally.shared.cost_us:
-        summary = summarize_harm(tally.alone)
-        short = summary.wordings[-1]
-        return Label((f"{short}, more with {partners}", f"{short} alone", short), summary.style)
+        return summary
+    partners = list_numbers(tally.partners)
     # A long and mild fault would otherwise show the sum of all the outages that occur during it.
     if tally.healthy_us >= _REPORT_DELAY_US:
-        text = "harm mostly with" if tally.alone.cost_us else "harm only with"
-        return Label((f"{text} {partners}", f"{text} others", "shared harm"), "warn")
-    summary = summarize_harm(tally.shared)
-    short = summary.wordings[-1]
-    return Label((f"{short} with {partners}", f"{short}, shared", "shared harm"), summary.style)
+        if tally.alone.cost_us:
+            return Label((f"harm mostly with {partners}", "harm mostly in overlaps"), "warn")
+        return Label((f"no harm without {partners}", "no harm by itself"), "warn")
+    wordings = [f"{summary.wordings[0]}, overlaps {partners}", *(f"{each} (overlap)" for each in summary.wordings)]
+    return Label(tuple(wordings), summary.style)
+
+
+def describe_overlap(tally: Tally) -> str:
+    """Say how much of a fault's harm is also listed under other faults."""
+    share = "all"
+    if tally.alone.cost_us:
+        share = "most" if tally.shared.cost_us > tally.alone.cost_us else "part"
+    return f"{share} of this harm coincided with {list_numbers(tally.partners, 'or')}"
 
 
 def _summarize_harmless(view: ClusterView, fault: Fault, tally: Tally) -> Label:

@@ -1,5 +1,6 @@
 """The FAULTS pane, its sentence and its keys."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -11,10 +12,11 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, Speed
 from tests.cluster.telemetry.impact.test_impact import Run, long_run
+from tests.cluster.telemetry.run_story.test_builder import fault, lab, suspect
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.modes.lab.test_controller import Bench
-from tests.tui.row_text import joined_text, line_with
+from tests.tui.row_text import joined_text, line_with, lines
 from tui.modes.lab.panes.fault_selection import list_faults
 from tui.modes.lab.panes.faults import narration, timeline
 from tui.modes.lab.panes.faults.wording import summarize_outcome
@@ -58,24 +60,52 @@ def test_outage_is_in_the_same_columns_as_the_drop_in_requests():
 
 def test_overlapping_faults_share_the_outage():
     view = Run().begin(1).serve(6).begin(2, "crash n3").reject(4).view()
-    assert joined_text(draw(view)).count("2.0 s outage, shared") == 2
+    assert line_with(draw(view), "#1 ‖").endswith("no harm without #2")
+    assert line_with(draw(view), "▸#2").endswith("2.0 s outage (overlap)")
+    assert "Overlap: all of this harm coincided with #1" in joined_text(draw(view))
     assert narrate(view).startswith("Worst: 2.0 s outage, while #1 pause n2 and #2 crash n3 overlapped.")
 
 
 def test_later_fault_is_not_blamed_for_an_earlier_outage():
     run = Run().begin(1).reject(4).serve(4)
     view = run.begin(2, "crash n3").serve(2, failed=8).view()
-    assert line_with(draw(view), "#1 ‖").endswith("2.0 s outage alone")
-    assert line_with(draw(view), "▸#2").endswith("16 failed with #1")
+    assert line_with(draw(view), "#1 ‖").endswith("2.0 s outage  WORST")
+    assert line_with(draw(view), "▸#2").endswith("16 errors (overlap)")
 
 
-def test_shared_harm_excludes_what_a_fault_did_alone():
-    run = Run().begin(1).reject(2).begin(2, "crash n3").reject(4).end(1).end(2).serve(8)
-    view = run.begin(3).reject(10).view()
-    assert line_with(draw(view), "#1 ‖").endswith("2.0 s outage with #2")
+def test_outage_has_one_figure_although_another_fault_begins_during_it():
+    view = Run().begin(1).reject(2).begin(2, "crash n3").reject(4).end(1).end(2).serve(8).view()
+    rows = draw(view, selected_fault_id=1)
+    assert line_with(rows, "▸#1").endswith("3.0 s outage (overlap)")
+    assert "Clients: no request succeeded for a total of 3.0 s" in joined_text(rows)
+    assert "Overlap: most of this harm coincided with #2" in joined_text(rows)
+    assert narrate(view).startswith("Worst: 3.0 s outage, during #1")
 
 
-@pytest.mark.parametrize(("failed_alone", "outcome"), [(0, "harm only with #2"), (8, "harm mostly with #2")])
+def test_single_fault_is_not_ranked():
+    view = Run().begin(1).reject(4).view()
+    assert line_with(draw(view), "▸#1").endswith("2.0 s outage")
+    assert narrate(view).startswith("After #1 pause n2: no request succeeded for a total of 2.0 s")
+
+
+def test_long_command_is_shortened_by_whole_words():
+    view = lab(fault(1000, 1, "disk n1,n2,n4,n5 slow 200ms"), size=5)
+    assert line_with(draw(view), "▸#1").startswith("▸#1 ▤ disk 4 nodes slow  ")
+
+
+def test_duration_stays_on_one_row():
+    view = Run().begin(1).reject(4).serve(8, latency_ms=200).view()
+    for width in range(40, 100):
+        rows = [*timeline.rows(view, UiState(), width, 17), *narration.rows(view, UiState(), width, 2)]
+        assert not [line for line in lines(rows) if re.match(r" *m?s\b", line)], width
+
+
+def test_suspicions_without_a_cause_are_counted_under_the_active_fault():
+    view = lab(fault(1000, 1, "dup n3 5%"), suspect(1800, "n1", "n2"), suspect(2500, "n3", "n2"))
+    assert "Cause unclear: 2 suspicions from +800 ms on." in joined_text(draw(view))
+
+
+@pytest.mark.parametrize(("failed_alone", "outcome"), [(0, "no harm without #2"), (8, "harm mostly with #2")])
 def test_mild_fault_has_harm_only_with_another_if_it_did_none_alone(failed_alone, outcome):
     run = Run().begin(1).serve(6).serve(1, failed=failed_alone).serve(4)
     view = run.begin(2, "crash n3").reject(4).view()
@@ -96,14 +126,17 @@ def test_faults_are_not_ranked_after_a_violation():
 
 def test_old_worst_fault_keeps_its_row_and_its_effects():
     view = long_run(120).view()
-    assert "7 of 120 shown" in joined_text(draw(view))
+    assert "6 of 120 shown" in joined_text(draw(view))
     assert "◀ at 00:02" in line_with(draw(view), "WORST")
     assert "n1 suspects n3" in joined_text(draw(view, selected_fault_id=1))
 
 
 def test_details_have_the_times_the_author_and_the_residue():
     view = sample.split_brain()
-    assert "active for 3.1 s, 41.0 s left, by you" in joined_text(draw(view, selected_fault_id=17))
+    assert "active for 3.1 s, 41.0 s left ─" in joined_text(draw(view, selected_fault_id=17))
+    shared = replace(view, clients=("you", "ann"))
+    assert "until healed, injected by you" in joined_text(draw(shared, selected_fault_id=19))
+    assert "41.0 s left, sent by you" in joined_text(draw(shared, selected_fault_id=17))
     assert "Entered as “pause n11 5s”" in joined_text(draw(view, selected_fault_id=18))
     assert "until healed" in line_with(draw(view, selected_fault_id=99), "─ #19")
     frozen = replace(view, speeds=(Speed(view.now_us, view.now_us, 0.0),), now_us=view.now_us + 60 * SECOND)
