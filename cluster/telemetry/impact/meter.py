@@ -7,6 +7,7 @@ from math import sqrt
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
+from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.impact.model import Baseline, Harm, Meter, Reading, Source
 from cluster.telemetry.service_report import Periods, ServiceReport
 from cluster.telemetry.view import ClusterView
@@ -16,9 +17,9 @@ _STEADY_INTERVALS = 3
 _STEADY_REQUESTS = 3
 _BASELINE_INTERVALS = 10  # the baseline forgets the cluster's start within seconds
 _NOISE_DEVIATIONS = 3  # some workloads always have failures, such as conflicts, and their number varies
+_SLOW_MAX_US: Micros = SECOND  # clients commonly give up by then, so a longer wait is an outage
 # For `_estimate_outage`:
 _GAP_LATENCY_MIN_US: Micros = 50 * MS  # from this median on, some responses take the 100 ms that count as unavailable
-_SLOW_MAX_US: Micros = SECOND  # clients commonly give up by then, so a longer wait is an outage
 _HICCUP_US: Micros = 150 * MS  # a busy machine causes shorter gaps without any fault
 
 
@@ -27,7 +28,9 @@ def take_reading(view: ClusterView, at_us: Micros) -> Reading:
     ops = view.ops
     if ops is None and not view.has_user_nodes:
         has_leader = any(not term.ended_us for term in view.leader_terms[-1:])
-        is_blocked = not (has_leader and view.story.has_quorum)
+        pending_us = view.commit_progress.since_us
+        is_stalled = bool(pending_us) and lab_duration_us(view, pending_us, at_us) >= _SLOW_MAX_US
+        is_blocked = is_stalled or not (has_leader and view.story.has_quorum)
         return Reading(at_us, Source.COMMITS, ok=view.totals.commit, is_blocked=is_blocked)
     if ops is None or (view.is_application and not ops.invoked):
         groups = view.traffic.requests.groups.values()

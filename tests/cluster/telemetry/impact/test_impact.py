@@ -1,13 +1,15 @@
 """The harm that is listed under each fault, compared with the clients' own records."""
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.impact.builder import INTERVALS_MAX, find_worst, list_main_faults
+from cluster.telemetry.impact.meter import take_reading
 from cluster.telemetry.impact.model import Harm
-from cluster.telemetry.view import EMPTY
+from cluster.telemetry.view import EMPTY, CommitProgress
 from tests.cluster.telemetry.impact.runs import simulate_with_clients
 from tests.cluster.telemetry.run_story.runs import simulate
 from tests.cluster.telemetry.run_story.test_builder import fault, lab, suspect
@@ -147,3 +149,10 @@ def test_run_without_client_statistics_has_an_outage_while_it_lacks_a_quorum():
     worst = find_worst(view.impact)
     assert list(worst.costs_us) == [2]
     assert worst.harm.outage_us == pytest.approx(3 * SECOND, abs=SECOND)
+
+
+def test_run_without_client_statistics_has_an_outage_while_its_leader_cannot_commit():
+    view = lab(fault(500, 1, "loss n2 90%"))
+    stalled = replace(view, commit_progress=CommitProgress(term=1, commit=5, since_us=SECOND))
+    assert not take_reading(stalled, 1_500 * MS).is_blocked
+    assert take_reading(stalled, 2 * SECOND).is_blocked
