@@ -16,9 +16,9 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import events
+from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.impact.builder import with_unexplained_suspicion
 from cluster.telemetry.impact.model import Accuracy, SuspectedPeriod, SuspicionHistory
-from cluster.telemetry.outages import partitioned_since
 from cluster.telemetry.view import ClusterView, SuspicionCause
 
 PERIODS_MAX = 600  # of each accuracy; minutes of constant flapping, or about 200 separate faults
@@ -85,10 +85,8 @@ def _is_running(view: ClusterView, node: NodeId) -> bool:
 
 def _reassess(view: ClusterView, observer: NodeId, subject: NodeId, accuracy: Accuracy) -> Accuracy:
     """Return a suspicion's accuracy now. It does not become false while the heartbeat after a repair is under way."""
-    process = view.nodes[subject].process
-    if process == "down" or partitioned_since(view, observer, subject) is not None:
-        return Accuracy.RIGHT
-    return Accuracy.PAUSED if process == "paused" else accuracy
+    truth = find_present_truth(view, observer, subject)
+    return _ACCURACIES.get(truth.cause, Accuracy.RIGHT) if truth.outages else accuracy
 
 
 def _get_current_counts(history: SuspicionHistory, accuracy: Accuracy) -> dict[NodeId, int]:

@@ -140,7 +140,7 @@ def _describe_flapping(view: ClusterView, effect: Effect, names_max: int) -> str
     total = count_decisions(effect.kind, effect.decision_count)
     if effect.kind is EffectKind.CLEARED:
         return total
-    period = format_elapsed(lab_duration_us(view, effect.at_us, effect.last_us))
+    period = format_duration(lab_duration_us(view, effect.at_us, effect.last_us))
     (first, first_count), *others = Counter(effect.counts).most_common()
     # A node with bad links suspects each peer now and then, but all of them suspect it.
     if len(effect.subjects) > 2 and first_count >= 2 * others[0][1]:

@@ -21,7 +21,8 @@ ELLIPSIS = "…"
 duration = format_duration
 count = format_count
 _CLAUSE_END = re.compile(r"[:,;] | \(")
-_SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # a user's 4 000 on two lines would be read as 4
+# A line must not end between a number and its unit, or within a user's "4 000".
+_SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b|m?s\b)")
 # One ASCII character for each glyph that a pane may draw, so that widths are preserved.
 ASCII_TRANSLATION = str.maketrans(
     "—┃│╷┆┄─━╍▶╳╱░▒▓█▉▊▋▌▍▎▏▸•·…–−←→↑↓⇧“”’×±≥µφ✓★●▲◆‖✖○◌◉◐»∴∷↕▾◷▤⋮◀╎✗┼",

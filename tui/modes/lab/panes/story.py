@@ -43,7 +43,6 @@ _RECENT_BLOCKS = 3  # a fault, its repair and whatever the user did in between
 _GROUPS_MAX = 3  # the lines for one action's suspicions; the last one counts the remaining groups of observers
 _NAME_LIMITS = (4, 2, 1)  # the longest list of nodes in each wording of a line
 _SPACE_BEFORE_NUMBER = re.compile(r" (?=\d\S*$)")  # "term 11" and "for 5s" stay on one row
-_SPACE_BEFORE_UNIT = re.compile(r"(?<=\d) (?=m?s\b)")
 _DELAY_WIDTH = len("+212 ms")
 _ACTIVE = " active"
 _MORE = " …"  # marks omitted effects if there is no room for their number
@@ -132,11 +131,6 @@ def draw_entries(view: ClusterView, entries: Sequence[Entry], width: int, height
             if sum(map(len, chosen)) - len(chosen[index]) + len(form) <= height:
                 chosen[index] = form
     return [row for form in chosen for row in form]
-
-
-def bind_units(text: str) -> str:
-    """Keep each duration on one row when `text` is wrapped."""
-    return _SPACE_BEFORE_UNIT.sub("\N{NO-BREAK SPACE}", text)
 
 
 def title_suffix(view: ClusterView, max_width: int) -> Row:
@@ -377,7 +371,7 @@ def _mark_omitted(drawn: list[Row], block: _Block, shown_count: int, width: int)
 def _draw_line(line: _Line, time: str, width: int) -> list[Row]:
     prefix = f"{time} {line.glyph}"
     text = _SPACE_BEFORE_NUMBER.sub("\N{NO-BREAK SPACE}", line.choose_text(width - len(prefix)))
-    first, *others = wrap_to_rows(bind_units(text), width, line.style, prefix)
+    first, *others = wrap_to_rows(text, width, line.style, prefix)
     return [((f"{time} ", "dim"), (line.glyph, line.style), first[1]), *others]
 
 

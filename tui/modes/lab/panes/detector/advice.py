@@ -63,7 +63,7 @@ class Advice(NamedTuple):
     def describe(self) -> str:
         return (
             f"{self.node} was suspected in a {duration(self.pause_us)} pause. {self.change} tolerates it, but "
-            f"detects a crash in {duration(self.tuned_detection_us)}, not {duration(self.detection_us)}."
+            f"detects a crash in {_format_limit(self.tuned_detection_us)}, not {_format_limit(self.detection_us)}."
         )
 
 
@@ -120,3 +120,8 @@ def _silence_limit_us(tuning: Tuning, mean_us: Micros, std_us: Micros) -> Micros
     return silence_limit_us(
         tuning.detector, tuning.threshold, mean_us, std_us, tuning.acceptable_pause_us, tuning.timeout_us
     )
+
+
+def _format_limit(limit_us: Micros) -> str:
+    """Round to 100 ms, because a limit moves by a few ms with every heartbeat."""
+    return duration(round(limit_us / _DURATION_STEP_US) * _DURATION_STEP_US)

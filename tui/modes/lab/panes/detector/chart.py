@@ -27,7 +27,7 @@ from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_mis
 from tui.modes.lab.panes.detector.names import render_name
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
-from tui.modes.lab.panes.detector.reading import describe_current_silence
+from tui.modes.lab.panes.detector.reading import describe_current_silence, is_outdated
 from tui.modes.lab.panes.detector.silences import PairHistory, build_history, is_notable_silence
 from tui.modes.lab.panes.detector.window import select_window
 from tui.modes.lab.panes.suspicion import format_phi
@@ -284,6 +284,8 @@ def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerS
     process = view.nodes[pair.observer].process
     if process != "up":
         return (f"{pair.observer} is {process}", "warn"), []
+    if is_outdated(view, pair, sample):
+        return (f"{pair.observer} has restarted", "warn"), []
     verdict = ("not suspected", "good") if sample.alive else (" SUSPECTED ", "badge.bad")
     if sample.silence_us == NO_HEARTBEAT:
         return verdict, [("no heartbeat yet  ", "dim")]

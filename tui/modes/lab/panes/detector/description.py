@@ -12,6 +12,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, latest_sample
+from cluster.telemetry.own_clock import has_wrong_clock
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.advice import Advice, advise
@@ -27,7 +28,7 @@ from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair, sel
 from tui.modes.lab.panes.detector.reading import (
     Reading,
     describe_length,
-    has_wrong_clock,
+    is_outdated,
     list_present_causes,
     read_silence,
     take_reading,
@@ -154,7 +155,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
     """Describe everything that the chart shows for a pair, one sentence or two per line."""
     observer, peer = pair
     history = build_history(view, pair)
-    if not history.samples:
+    if not history.samples or is_outdated(view, pair, history.samples[-1]):
         return [explain_missing_data(view, pair)]
     sample = history.samples[-1]
     tuning = sample.tuning

@@ -13,7 +13,13 @@ from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.names import is_under_cursor, render_name
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis
-from tui.modes.lab.panes.detector.reading import describe_current_silence, is_late, is_suspended, list_present_causes
+from tui.modes.lab.panes.detector.reading import (
+    describe_current_silence,
+    is_late,
+    is_outdated,
+    is_suspended,
+    list_present_causes,
+)
 from tui.modes.lab.panes.suspicion import convicted_peers, format_phi, name_phi
 from tui.modes.lab.state import CHART_SPANS_S, LabState, is_in_debugger
 from tui.state import Row, Span, UiState
@@ -113,7 +119,7 @@ def _render_status(view: ClusterView, ui: UiState, pair: NodePair) -> Row:
     process = view.nodes[pair.observer].process
     if process != "up":
         return ((f" not judged: {pair.observer} is {process}", "dim"),)
-    if sample is None:
+    if sample is None or is_outdated(view, pair, sample):
         return ((" not monitored yet", "dim"),)
     silence = ""
     level = ""

@@ -11,6 +11,7 @@ from math import ceil, exp
 
 from cluster.core.types import MS, Micros
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
+from cluster.telemetry.own_clock import has_wrong_clock
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.plot import (
@@ -27,7 +28,6 @@ from tui.modes.lab.panes.detector.reading import (
     choose_phi_detector,
     describe_age,
     find_countdown_us,
-    has_wrong_clock,
     is_late,
     is_suspended,
 )

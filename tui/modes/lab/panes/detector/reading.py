@@ -17,6 +17,7 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.ground_truth import find_present_truth, find_truth_during
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.own_clock import has_wrong_clock
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair
 from tui.modes.lab.panes.detector.silences import (
@@ -114,7 +115,7 @@ def _readings_of(view: ClusterView) -> dict[NodePair, Reading | None]:
 
 def _select_silence(view: ClusterView, pair: NodePair) -> Reading | None:
     history = build_history(view, pair, lab_us(view, view.now_us) - FOLLOW_AFTER_END_US)
-    if not history.samples:
+    if not history.samples or is_outdated(view, pair, history.samples[-1]):
         return None
     sample = history.samples[-1]
     if sample.silence_us == NO_HEARTBEAT:
@@ -231,24 +232,6 @@ def list_present_causes(view: ClusterView, pair: NodePair, sample: PeerSample) -
     return _list_causes(verdict) if verdict else []
 
 
-def has_wrong_clock(view: ClusterView, observer: NodeId, start_us: Micros, end_us: Micros) -> bool:
-    """Return whether the observer's clock jumped or drifted between two lab times, so its reading is not true time."""
-    periods = [(past.fault, past.ended_us) for past in view.past_faults]
-    periods += [(active.fault, view.now_us) for active in view.faults.values()]
-    for fault, until_us in periods:
-        if fault.kind not in CLOCK_FAULTS or observer not in fault.targets:
-            continue
-        began_us = lab_us(view, fault.at_us)
-        ended_us = lab_us(view, until_us)
-        if began_us > end_us or ended_us < start_us:
-            continue
-        # A skewed clock measures correctly, except across its jump and across the correction of that.
-        is_corrected = fault.id not in view.faults and ended_us <= end_us
-        if fault.kind == "drift" or began_us >= start_us or is_corrected:
-            return True
-    return False
-
-
 def describe_current_silence(view: ClusterView, observer: NodeId, sample: PeerSample) -> str:
     """Return `silent 11.0 s`, which is true time, or `counted 5.3 s` if only a wrong clock's reading is known."""
     age_us = sample.heartbeat_age_us
@@ -267,6 +250,11 @@ def describe_age(view: ClusterView, reading: Reading) -> str:
     """Return how long ago the silence ended or was last reported. Tenths of a second would flicker."""
     age_us = lab_us(view, view.now_us) - reading.period_us[1]
     return f"{age_us // SECOND} s ago" if age_us >= SECOND else "just now"
+
+
+def is_outdated(view: ClusterView, pair: NodePair, sample: PeerSample) -> bool:
+    """Return whether the observer has restarted since the sample, and so has forgotten what that says."""
+    return sample.epoch < view.nodes[pair.observer].epoch
 
 
 def is_late(sample: PeerSample) -> bool:

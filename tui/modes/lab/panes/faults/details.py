@@ -19,7 +19,7 @@ from tui.modes.lab.panes.faults.wording import (
     name_fault,
     summarize_harm,
 )
-from tui.modes.lab.panes.story import bind_units, draw_entries
+from tui.modes.lab.panes.story import draw_entries
 from tui.state import Row, UiState
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import count, duration, wrap_to_rows
@@ -37,7 +37,7 @@ def draw_details(view: ClusterView, ui: UiState, fault: Fault, width: int, heigh
     notes = _list_notes(view, fault)
     drawn += draw_entries(view, list_entries(view, fault), width, height - len(drawn) - bool(notes))
     if notes:
-        drawn += wrap_to_rows(bind_units(" ".join(notes)), width - 1, "dim", " ", lines_max=max(1, height - len(drawn)))
+        drawn += wrap_to_rows(" ".join(notes), width - 1, "dim", " ", lines_max=max(1, height - len(drawn)))
     return drawn[:height]
 
 
@@ -63,7 +63,7 @@ def _draw_harm(view: ClusterView, fault: Fault, width: int) -> list[Row]:
         return [((" Clients: ", "dim"), ("requests kept succeeding", "good"))]
     if not tally.total.cost_us:
         return []
-    text = bind_units(describe_harm(view, tally.total))
+    text = describe_harm(view, tally.total)
     drawn = wrap_to_rows(text, width - 1, summarize_harm(tally.total).style, " Clients: ", lines_max=2)
     if tally.partners:
         drawn.append(((" Overlap: ", "dim"), (describe_overlap(tally), "")))

@@ -9,7 +9,6 @@ from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
 from tui.modes.lab.panes.fault_selection import list_faults
 from tui.modes.lab.panes.faults.wording import describe_harm, list_numbers, name_fault, summarize_harm
-from tui.modes.lab.panes.story import bind_units
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit
 from tui.widgets.narration import fits_narration, wrap_narration
@@ -23,7 +22,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     is_violated = has_violation(view)
     key = (is_violated, ui.presenting, ui.ascii, width, height)
     if key not in cache:
-        wordings = [_VIOLATION] if is_violated else [bind_units(each) for each in _describe_worst(view)]
+        wordings = [_VIOLATION] if is_violated else _describe_worst(view)
         text = next((each for each in wordings if fits_narration(each, ui, width, height)), wordings[-1])
         drawn = wrap_narration(text, "bad" if is_violated else "text", ui, width, height)
         cache[key] = fit(drawn, width, height, ascii=ui.ascii)

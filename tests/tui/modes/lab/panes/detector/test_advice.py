@@ -80,7 +80,7 @@ def test_advice_fits_80_columns_and_one_key_applies_it(later_s, screen, pane, hi
     text = "".join(lines(pane.rows(bench.store.view, bench.store.ui, 80, 2)))
     assert text.startswith(
         " n2 was suspected in a 3.0 s pause. acceptable-pause 3.2s tolerates it, but detects a crash in 3.5 s, "
-        f"not 0.4 s. Press {hint}"
+        f"not 400 ms. Press {hint}"
     )
     assert bench.press("A").sent == ["tune acceptable-pause 3.2s"]
     assert "Type 'tune acceptable-pause 3.2s' to apply" in plain_text.describe_status(bench.store.view)[0]

@@ -76,7 +76,7 @@ def test_description_separates_the_deciding_detector_from_the_others() -> None:
         [tuned(500, detector="cassandra"), report(1000, 0, [0], tuning=lenient), report(1450, 40, [40], tuning=lenient)]
     )
     assert plain_text.describe_phi_chart(view, "n1", "n2")[3].endswith(
-        "Not suspected by cassandra. Would suspect after: akka 406 milliseconds."
+        "Not suspected by cassandra. Would suspect after: akka 407 milliseconds."
     )
 
 
@@ -85,10 +85,10 @@ def test_plain_text_has_the_values_of_the_chart() -> None:
         "n1 suspects n2: phi is 99.9 and the threshold is 8.",
         "The last heartbeat arrived 3.0 seconds ago. The mean interval is 100 milliseconds, "
         "with a standard deviation of 10 milliseconds.",
-        "Time without a heartbeat until suspicion: akka 406 milliseconds, normal 418 milliseconds, "
+        "Time without a heartbeat until suspicion: akka 407 milliseconds, normal 418 milliseconds, "
         "timeout 1.0 seconds, "
         "cassandra 1.8 seconds.",
-        "n2 is paused, and has been silent for 3.0 seconds. Suspected by akka after 406 milliseconds. "
+        "n2 is paused, and has been silent for 3.0 seconds. Suspected by akka after 407 milliseconds. "
         "Would suspect after: normal 418 milliseconds, timeout 1.0 seconds, cassandra 1.8 seconds.",
         "Settings: detector akka, threshold 8, acceptable-pause 150 milliseconds, timeout 1 second, fanout 3, "
         "interval 100 milliseconds.",

@@ -96,7 +96,7 @@ def test_grouped_entry_shows_nodes_count_and_duration() -> None:
     ]
     text = lines(journal.rows(fold_all(view, asked), UiState(), 118, 12))
     assert text[0].endswith("events, similar events grouped")
-    assert text[-1].endswith(f"3 nodes VOTE    {fold(view, asked[0]).log[-1].text} ×12, for 1.6 s (n1, n2 and n3)")
+    assert text[-1].endswith(f"3 nodes VOTE    {fold(view, asked[0]).log[-1].text} ×12, for 1.7 s (n1, n2 and n3)")
 
 
 def test_kinds_have_styles() -> None:
