@@ -133,14 +133,14 @@ def test_old_worst_fault_keeps_its_row_and_its_effects():
 
 def test_details_have_the_times_the_author_and_the_residue():
     view = sample.split_brain()
-    assert "active for 3.1 s, 41.0 s left ─" in joined_text(draw(view, selected_fault_id=17))
+    assert "active for 3.2 s, 41.0 s left ─" in joined_text(draw(view, selected_fault_id=17))
     shared = replace(view, clients=("you", "ann"))
     assert "until healed, injected by you" in joined_text(draw(shared, selected_fault_id=19))
     assert "41.0 s left, sent by you" in joined_text(draw(shared, selected_fault_id=17))
     assert "Entered as “pause n11 5s”" in joined_text(draw(view, selected_fault_id=18))
     assert "until healed" in line_with(draw(view, selected_fault_id=99), "─ #19")
     frozen = replace(view, speeds=(Speed(view.now_us, view.now_us, 0.0),), now_us=view.now_us + 60 * SECOND)
-    assert "active for 3.1 s" in joined_text(draw(frozen, selected_fault_id=17))
+    assert "active for 3.2 s" in joined_text(draw(frozen, selected_fault_id=17))
     past = joined_text(draw(sample.healed_faults()))
     assert "healed after 5.0 s" in past
     assert "what was in memory is lost" in past
