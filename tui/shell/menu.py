@@ -220,7 +220,7 @@ def _render_line(line: MenuEntry | str, width: int, *, is_selected: bool) -> Row
         return ((line.upper(), "heading"),)
     style = "dim" if line.obstacle else "text"
     note = ("unavailable", "warn") if line.obstacle else (line.duration, "dim")
-    name = (f"▸{line.name}", "title+cursor") if is_selected else (f" {line.name}", style)
+    name = (f"▸{line.name}", "title+selected") if is_selected else (f" {line.name}", style)
     spans = list(clip([name], NAME_WIDTH - 1))
     pad(spans, NAME_WIDTH)
     spans = list(clip([*spans, (line.summary, style)], width - len(note[0]) - 1))

@@ -254,7 +254,7 @@ class RowPane(Widget):
         for y, row in enumerate(self._rows):
             x = 0
             for text, style in row:
-                if style.endswith("caret") or (style.endswith("cursor") and not text.isspace()):
+                if style.endswith("caret") or (style.endswith(("cursor", "selected")) and not text.isspace()):
                     return self.region.offset + Offset(x, y)
                 x += len(text)
         return None

@@ -166,10 +166,10 @@ class ThemeStyles:
         return result
 
     def style_for_span(self, text: str, name: str) -> Style:
-        """Return the style for drawing `text`. It is `style(name)`, except that "cursor" does not highlight spaces."""
-        # Tables use the style "cursor" for the column that marks the selected row. In the other rows, that column holds
+        """Return the style for drawing `text`. It is `style(name)`, except that "selected" skips a blank span."""
+        # Tables use the style "selected" for the column that marks the selected row. In the other rows, it holds
         # a space. Such whitespace gets the base style, so that the column does not appear as a coloured stripe.
-        return self.base if name == "cursor" and text.isspace() else self.style(name)
+        return self.base if name == "selected" and text.isspace() else self.style(name)
 
     def render_escaped(self, row: Row, console: Console) -> str:
         """Render a row with escape sequences."""
@@ -225,7 +225,8 @@ class ThemeStyles:
             "heading": f"bold {mixed(1.0)}",
             "bold": "bold",
             "text": mixed(1.0),
-            "cursor": f"bold on {background.blend(primary, 0.26).hex6}",
+            "cursor": f"bold {self._background} on {mixed(1.0)}",
+            "selected": f"bold on {background.blend(primary, 0.26).hex6}",
             "marked": f"bold {hues['leader']}",
             "key": f"bold {hues['leader']}",
             "warn": colours["warning"],
@@ -233,6 +234,7 @@ class ThemeStyles:
             "good": colours["success"],
             "accent": colours["primary"],
             "prompt": f"bold {mixed(1.0)} on {background.blend(primary, 0.30).hex6}",
+            "underlined": "underline",
             "caret": "reverse",
             "inverse": "bold reverse",
             "shaded": f"on {mixed(0.11)}",

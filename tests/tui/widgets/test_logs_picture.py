@@ -7,6 +7,7 @@ import pytest
 from cluster.telemetry.events import TermRun
 from tests.tui.row_text import joined_text, line_with, lines
 from tui.widgets.cluster_picture.scene import Label
+from tui.widgets.cursor import Cursor
 from tui.widgets.drawing.spans import width_of
 from tui.widgets.logs_picture.description import Log, NodeLog, Side
 from tui.widgets.logs_picture.picture import draw_logs
@@ -74,7 +75,10 @@ def test_nodes_in_the_same_situation_share_a_row():
 
 def test_leader_and_selected_node_are_shown_when_others_are_not():
     nodes = [node(f"n{number}", "1" * number, number, "dead", obstacle="down") for number in range(1, 49)]
-    nodes += [node("n49", "1" * 50, 50, is_selected=True), node("n50", "1" * 50, 50, "leader")]
+    nodes += [
+        node("n49", "1" * 50, 50, cursor=Cursor(has_pointer=True, is_target=True)),
+        node("n50", "1" * 50, 50, "leader"),
+    ]
     text = lines(draw_logs([Side(nodes)], 80, 10))
     shown = [found[1] for line in text if (found := re.match(r".\S (n\d+) ", line))]
     assert shown[-2:] == ["n49", "n50"]

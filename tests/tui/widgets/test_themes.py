@@ -87,7 +87,7 @@ def test_every_name_of_the_frame_is_a_style() -> None:
 @pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)
 def test_every_theme_has_every_style(theme: Theme) -> None:
     sheet = ThemeStyles(theme)
-    for name in (*SIGNS, "phi.0", "phi.9", "phi.3/7", "prompt+caret", "cursor"):
+    for name in (*SIGNS, "phi.0", "phi.9", "phi.3/7", "prompt+caret", "cursor", "selected"):
         assert sheet.is_defined(name)
         assert sheet.style(name).bgcolor is not None, "a style brings its ground: the pane's own is not lent"
 
@@ -108,7 +108,7 @@ def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str
 
 @cache
 def written() -> frozenset[str]:
-    """Return every style that panes and borders use, alone and under the cursor."""
+    """Return every style that panes and borders use, alone and in a selected row."""
     ui = ui_state(marked_nodes=("n1",), filter="x", status=StatusText("heal"), undo_description=StatusText("cut"))
     names = {style for view in VIEWS.values() for _, style in painted(view)}
     names |= styles_of(
@@ -121,7 +121,7 @@ def written() -> frozenset[str]:
     for verb in (":", "/", "partition", "degrade"):
         names |= styles_of(prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3))
     names |= set(STYLES)
-    return frozenset(names | {f"{name}+cursor" for name in names if not name.startswith("phi.")})
+    return frozenset(names | {f"{name}+selected" for name in names if not name.startswith("phi.")})
 
 
 @pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)

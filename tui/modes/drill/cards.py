@@ -18,6 +18,7 @@ from scenarios.spec.drill import Component
 from tui.modes.drill.series import find_failing_operation, list_series
 from tui.modes.drill.view import BatchView, DrillView
 from tui.widgets.cluster_picture.scene import Label, Node, label_role
+from tui.widgets.cursor import NodeSelection
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import count, format_number
 
@@ -129,7 +130,14 @@ def build_process_card(report: ProcessReport, component: Component, selected: st
     word = words.get(process.role, process.role or "up") if process.up else "DOWN"
     role = label_role(report.glyph, (word,), report.state)
     notes = _list_notes(report)
-    return Node(process.name, process.name, report.state, role, notes=notes, is_selected=process.name == selected)
+    return Node(
+        process.name,
+        process.name,
+        report.state,
+        role,
+        notes=notes,
+        cursor=NodeSelection(selected).cursor_at(process.name),
+    )
 
 
 def build_component_card(reports: Sequence[ProcessReport], component: Component, selected: str) -> Node:
@@ -145,7 +153,9 @@ def build_component_card(reports: Sequence[ProcessReport], component: Component,
         words = (f"{name}{more}{state}", f"{name}{state}", name)
     role = label_role(shown.glyph, words, shown.state)
     border = "follower" if shown.state == "leader" else shown.state  # the component as a whole does not lead
-    return Node(name, component.name, border, role, notes=_list_notes(shown), is_selected=name == selected)
+    return Node(
+        name, component.name, border, role, notes=_list_notes(shown), cursor=NodeSelection(selected).cursor_at(name)
+    )
 
 
 def _rank(report: ProcessReport) -> int:

@@ -41,7 +41,8 @@ _NODE_SYMBOLS = [
     for state, (glyph, plain, letter) in NODE_GLYPHS.items()
 ]
 _CLUSTER_SYMBOLS = [
-    Symbol("▸ •", "marked", "selected node, marked node", "> +"),
+    Symbol("n1", "cursor", "target of the fault keys"),
+    Symbol("▸ •", "title", "selected node, marked node", "> +"),
     Symbol("A B", "side.a", "partition sides, largest first"),
     Symbol("╳", "bad", "partition"),
     Symbol("✓", "good", "all checks pass", "+"),
@@ -54,7 +55,7 @@ STORY_SYMBOLS = [
     Symbol("▾", "text", "in EVENTS: a leader steps down", "v"),
 ]
 PICTURE_SYMBOLS = [
-    Symbol("▶ ◀", "cursor", "selected node"),
+    Symbol("▶ ◀", "cursor", "selected node; highlighted if the fault keys strike it"),
     Symbol("┏━┳┓┃", "leader", "links from a leader", "+=+"),
     Symbol("┌─┴┐", "candidate", "links from a candidate", "+-+"),
     Symbol("╌╌▼", "warn", "degraded link, or link to a paused node", "..v"),

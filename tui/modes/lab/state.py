@@ -7,6 +7,7 @@ from typing import NamedTuple
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.view import HeartbeatReport
 from tui.state import ModeState, StatusText, UiState
+from tui.widgets.cursor import NodeSelection
 
 # The periods that the failure detector chart can show, in seconds. The first is the default.
 CHART_SPANS_S = (8, 16, 30, 4)
@@ -63,6 +64,10 @@ class LabState(ModeState, frozen=True):
     episode_reports: EpisodeReports = EpisodeReports()
     pinned_pair: tuple[NodeId, NodeId] | None = None
     has_had_fault: bool = False
+
+    @property
+    def selection(self) -> NodeSelection:
+        return NodeSelection(self.selected_node, self.marked_nodes)
 
 
 def is_phi_chart_shown(ui: UiState) -> bool:

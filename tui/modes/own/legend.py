@@ -23,7 +23,7 @@ _NODE_SYMBOLS = [
     node_symbol("follower", "running"),
     *(node_symbol(state) for state in ("paused", "dead", "starting")),
 ]
-_SELECTION_SYMBOL = Symbol("▸ •", "marked", "selected node, marked node", "> +")
+_SELECTION_SYMBOL = Symbol("▸ •", "cursor", "selected node, marked node", "> +")
 _LIVE_LEGENDS: dict[LabKind, Legend] = {
     LabKind.MESSAGE_NODES: {
         "Nodes": [
@@ -53,7 +53,7 @@ _LIVE_LEGENDS: dict[LabKind, Legend] = {
             Symbol(UNRESPONSIVE_GLYPH, "warn", "no response to the role probe"),
             *(node_symbol(state) for state in ("paused", "dead", "starting")),
             Symbol("t3", "text", "term"),
-            Symbol("▸ •", "marked", "selected server, marked server", "> +"),
+            Symbol("▸ •", "cursor", "selected server, marked server", "> +"),
             Symbol("A B", "side.a", "partition sides, largest first"),
             Symbol("id", "text", "node ID, which commands accept as an alias"),
             Symbol("pending", "text", "workload requests without a response"),

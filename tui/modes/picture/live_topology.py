@@ -46,7 +46,7 @@ class LiveTopology:
         if self._frame is None:
             notice = fit([[(f" {self._problem or 'loading messages …'}", "dim")]], width, 1, ascii=ui.ascii)
             return notice if view.has_user_nodes else [*notice, *topology.rows(view, ui, width, height - 1)]
-        return render_frame(self._frame, ui, width, height, Staging(ui.mode_state(LabState).selected_node))
+        return render_frame(self._frame, ui, width, height, Staging(ui.mode_state(LabState).selection))
 
     async def advance(self, elapsed_s: float) -> bool:
         """Move on by `elapsed_s`, and return whether the picture has changed."""

@@ -43,12 +43,25 @@ def draw_card(canvas: Canvas, node: Node, box: Box, text_rows: range, *, ascii: 
             put_centred(canvas, inside, y, text, solid or node.state)
     for y, label in zip(text_rows, (_name_label(node, len(inside)), node.role, *node.notes), strict=False):
         put_centred(canvas, inside, y, label.fitted(len(inside)), solid or label.style)
-    if node.is_selected:
-        canvas.put(box.columns[0], text_rows.start, "▶", "cursor")
-        canvas.put(box.columns[-1], text_rows.start, "◀", "cursor")
-    if node.is_marked:
-        for x in (box.columns[0], box.columns[-1]):
-            canvas.put(x, text_rows.start + 1, "•", "badge")
+    _draw_cursor(canvas, node, box, text_rows.start)
+
+
+def _draw_cursor(canvas: Canvas, node: Node, box: Box, y: int) -> None:
+    """Highlight the row `y` of a target's card, which has its name. Put the pointer and the mark on the border."""
+    left = box.columns[0]
+    right = box.columns[-1]
+    if node.cursor.is_target:
+        name = _name_label(node, len(box.columns) - 2).fitted(len(box.columns) - 2)
+        canvas.put(left, y, " " * len(box.columns), "cursor")
+        put_centred(canvas, box.columns[1:-1], y, name, "cursor")
+    style = node.cursor.style_name("title")
+    if node.cursor.has_pointer:
+        canvas.put(left, y, "▶", style)
+        canvas.put(right, y, "◀", style)
+    if node.cursor.is_marked:
+        mark_y = y + 1 if node.cursor.has_pointer else y
+        canvas.put(left, mark_y, "•", style)
+        canvas.put(right, mark_y, "•", style)
 
 
 def draw_tile(canvas: Canvas, node: Node, box: Box, *, is_quiet: bool = False) -> None:
@@ -60,7 +73,7 @@ def draw_tile(canvas: Canvas, node: Node, box: Box, *, is_quiet: bool = False) -
     is_solid = not is_quiet and (node.claims_to_lead or node.state in ("good", "bad"))
     fill = "+inverse" if is_solid else ""
     text = set_cell_size(node.role.wordings[0][0] + node.name, len(columns))
-    canvas.put(columns.start, box.rows[len(box.rows) // 2], text, "badge" if node.is_selected else node.state + fill)
+    canvas.put(columns.start, box.rows[len(box.rows) // 2], text, node.cursor.style_in_picture(node.state + fill))
 
 
 def find_text_rows(card_rows: range) -> range:
@@ -149,13 +162,8 @@ def draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box) -> dict[NodeId,
             canvas.put(x, y, "?", "bad")
         else:
             canvas.put(x, y, glyph, style)
-        if node.is_selected or node.is_marked:
-            canvas.overlay_style(
-                x,
-                y,
-                1 + cell_len(node.name) if width == named_width else 1,
-                "inverse+cursor" if node.is_selected else "badge",
-            )
+        if overlay := node.cursor.style_in_picture(""):
+            canvas.overlay_style(x, y, 1 + cell_len(node.name) if width == named_width else 1, overlay)
         boxes[node.id] = Box(range(x, x + width), range(y, y + 1))
     return boxes
 

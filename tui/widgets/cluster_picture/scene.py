@@ -8,6 +8,7 @@ from typing import NamedTuple
 from rich.cells import cell_len
 
 from cluster.core.types import NodeId
+from tui.widgets.cursor import Cursor
 from tui.widgets.drawing.spans import ELLIPSIS, first_cells
 
 CARDS_MAX = 16  # the links of more cards could not be told apart
@@ -74,8 +75,7 @@ class Node(NamedTuple):
     lacks_rumor: bool = False
     is_suspected: bool = False
     is_minor: bool = False
-    is_selected: bool = False
-    is_marked: bool = False
+    cursor: Cursor = Cursor()
     has_heavy_timer: bool = False
 
     @property

@@ -7,7 +7,7 @@ Invariants:
   (⚠ ⏸ ⏱ ✂) are not used.
 - A pane uses style names, never colours. `STYLES` and the comment above it list the valid names.
 
-Two names can be combined, as in `leader+cursor`. The second is layered over the first.
+Two names can be combined, as in `leader+selected`. The second is layered over the first.
 """
 
 from __future__ import annotations
@@ -31,7 +31,9 @@ STYLES: dict[str, str] = {
     "title": "names and titles",
     "bold": "emphasis within a sentence",
     "key": "a key that can be pressed now",
-    "cursor": "under the cursor",
+    "cursor": "a node that the fault keys strike",
+    "selected": "the selected row of a list",
+    "underlined": "the pointer on a marked node, layered with the cursor",
     "marked": "marked by the operator",
     "good": "an invariant that holds",
     "warn": "a warning",

@@ -26,18 +26,18 @@ def bundle_nodes(sides: Sequence[Side], comparison: Comparison, rows_max: int) -
 
 
 def _classify(node: NodeLog, comparison: Comparison) -> Hashable:
-    if node.state in ("leader", "stale") or node.is_selected:
+    if node.state in ("leader", "stale") or node.cursor.has_pointer:
         return node.name
     standing = comparison.standings.get(node.name)
     if standing is None:
-        return node.state, node.is_marked, *node.details.values()
+        return node.state, node.cursor.is_marked, *node.details.values()
     # Entries in flight are ignored, or the rows would change in every frame. So is a cut-off follower's campaign.
     end = standing.log.last_index if standing.behind or standing.fate else None
     state = "follower" if node.state == "candidate" else node.state
-    return state, node.is_marked, end, standing.fate, standing.diverges_at, node.replaced is None
+    return state, node.cursor.is_marked, end, standing.fate, standing.diverges_at, node.replaced is None
 
 
 def _rank(node: NodeLog, comparison: Comparison) -> tuple[bool, ...]:
     standing = comparison.standings.get(node.name)
     is_diverged, is_behind = (bool(standing.fate), bool(standing.behind)) if standing else (False, False)
-    return node.state != "leader", not node.is_selected, node.state != "stale", not is_diverged, not is_behind
+    return node.state != "leader", not node.cursor.has_pointer, node.state != "stale", not is_diverged, not is_behind

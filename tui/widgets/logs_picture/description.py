@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from cluster.telemetry.events import TermRun
 from tui.widgets.cluster_picture.scene import Label
+from tui.widgets.cursor import Cursor
 
 _first_index = attrgetter("first_index")
 
@@ -52,8 +53,7 @@ class NodeLog(NamedTuple):
     obstacle: str = ""
     replaced: Replaced | None = None
     details: Mapping[str, str] = {}
-    is_selected: bool = False
-    is_marked: bool = False
+    cursor: Cursor = Cursor()
     is_pre_candidate: bool = False
 
 

@@ -130,9 +130,9 @@ class _Picture:
         if role == "candidate" and all(each.is_pre_candidate for each in bundle):
             role = "pre-cand."
         spans = [
-            ("▸", "cursor") if node.is_selected else ("•" if node.is_marked else " ", "marked"),
+            node.cursor.margin,
             (f"{node_glyph(state, self._ascii)} ", state),
-            (set_cell_size(_name_bundle(bundle), self._name_width), "title"),
+            (set_cell_size(_name_bundle(bundle), self._name_width), node.cursor.style_name("title")),
             (set_cell_size(f" {role}", self._role_width), state),
         ]
         padding: list[Span] = []  # makes the cells three rows tall

@@ -178,7 +178,7 @@ def _draw_row(
     """Draw a row. `mark` is a key of `_MARKS` or "", and `selected_message` is a message ID to highlight or 0."""
     time = (f"{row.at_us / SECOND:.4f}"[:_TIMESTAMP_WIDTH].ljust(_MARK_X), "dim")
     spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.trace, row, layout, width, selected_message))
-    return tuple([(text, f"{style or 'text'}+cursor") for text, style in spans]) if mark == "here" else spans
+    return tuple([(text, f"{style or 'text'}+selected") for text, style in spans]) if mark == "here" else spans
 
 
 @lru_cache(maxsize=512)  # past events never change, even in a live cluster

@@ -61,6 +61,9 @@ def render_story(branch: Branch, width: int, selected: int | None = None) -> Ite
             else:
                 wrapped += wrap_to_rows(f"← {line.rerun}", width, "warn", " " * len(prefix))
         for row in wrapped:
-            yield index, tuple((text, f"{style or 'text'}+cursor") for text, style in row) if index == selected else row
+            yield (
+                index,
+                tuple((text, f"{style or 'text'}+selected") for text, style in row) if index == selected else row,
+            )
     for remark in story.remark.splitlines():
         yield from wrap_sentence(remark, "dim")

@@ -74,7 +74,7 @@ class QuestionScreen(Overlay):
             below = wrap_to_rows(dialog.error, width, "warn")
         for index in window_around(len(menu.choices), dialog.index, height - len(rows) - len(below) - 1):
             label = menu.choices[index].label
-            rows.append(((f"▸ {label} ", "title+cursor"),) if index == dialog.index else ((f"  {label}", "text"),))
+            rows.append(((f"▸ {label} ", "title+selected"),) if index == dialog.index else ((f"  {label}", "text"),))
             self._choice_by_line[len(rows)] = index
         return [*rows, (), *below]
 

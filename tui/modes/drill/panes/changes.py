@@ -95,11 +95,11 @@ def _change_rows(
         change.author, change.author_label
     )
     lead: Row = (
-        ("▸", "cursor") if is_selected else (" ", ""),
+        ("▸", "selected") if is_selected else (" ", ""),
         (mark.text, mark.style),
         (f" {format_minutes(change.at_s)} ", "dim"),
     )
-    style = "text+cursor" if is_selected else "text"
+    style = "text+selected" if is_selected else "text"
     text = f"{author}  {change.summary}".strip()
     first, *more = wrap_to_rows(text, width, style, "".join(text for text, _ in lead), lines_max=rows_max)
     return [(*lead, first[1]), *more]

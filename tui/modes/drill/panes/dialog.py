@@ -92,7 +92,7 @@ def _diagnosis_rows(view: DrillView, index: int, width: int, *, is_selected: boo
     return wrap_to_rows(
         root_cause,
         width - 2,
-        "title+cursor" if is_selected else "accent" if is_submitted else "text",
+        "title+selected" if is_selected else "accent" if is_submitted else "text",
         lead,
         "key",
         lines_max=3,
@@ -125,7 +125,7 @@ def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[list[
         is_selected = index == state.dialog_index
         lead = f"{'▸' if is_selected else ' '}SEV{severity} {'●' if severity == view.severity else ' '} "
         lines.append(
-            wrap_to_rows(meaning, width - 2, "title+cursor" if is_selected else "text", lead, "key", lines_max=6)
+            wrap_to_rows(meaning, width - 2, "title+selected" if is_selected else "text", lead, "key", lines_max=6)
         )
     return lines
 
@@ -134,10 +134,10 @@ def _setting_rows(
     setting: ServiceSetting, view: DrillView, state: DrillState, width: int, *, is_selected: bool
 ) -> list[Row]:
     """Render a setting's values, with the current one marked, followed by its description."""
-    highlight = "+cursor" if is_selected else ""
+    highlight = "+selected" if is_selected else ""
     lines: list[list[Span]] = [
         [
-            ("▸" if is_selected else " ", "cursor" if is_selected else ""),
+            ("▸" if is_selected else " ", "selected" if is_selected else ""),
             (setting.name, f"title{highlight}"),
             ("  ", ""),
         ]

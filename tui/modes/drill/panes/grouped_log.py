@@ -52,11 +52,11 @@ def lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple
         is_over = group.latest.at_s < view.recent_from_s
         period = _describe_period(group, is_over=is_over)
         row: Row = (
-            ("▸", "cursor") if index == selected else (" ", ""),
+            ("▸", "selected") if index == selected else (" ", ""),
             (f"{f'×{group.count}':>{count_width}} ", "dim" if is_over else "title"),
             (f"{line.level:<5} ", "dim" if is_over else LEVEL_STYLES[line.level]),
             (f"{group.origin:<{origin_width}} ", "accent"),
-            (line.summary, ("dim" if is_over else "text") + ("+cursor" if index == selected else "")),
+            (line.summary, ("dim" if is_over else "text") + ("+selected" if index == selected else "")),
         )
         room = max(0, width - len(period) - 2)
         layout.append((index, (*fill_to_width(clip(row, room), room), (f" {period}", "dim"))))

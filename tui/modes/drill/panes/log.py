@@ -244,17 +244,17 @@ def _render_line_prefix(view: DrillView, entry: LogEntry, origin_width: int, *, 
     """Render what precedes a log line's message: the cursor, a star if it is evidence, the time, level and origin."""
     line = entry.line
     return (
-        ("▸", "cursor") if is_selected else (" ", ""),
+        ("▸", "selected") if is_selected else (" ", ""),
         ("★" if entry.reference in view.pins else " ", "accent"),
         (f"{entry.timestamp} ", "dim"),
         (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
-        (f"{line.origin:<{origin_width}} ", "accent+cursor" if is_selected else "accent"),
+        (f"{line.origin:<{origin_width}} ", "accent+selected" if is_selected else "accent"),
     )
 
 
 def _wrap_message(prefix: Row, entry: LogEntry, indent: int, width: int, *, is_selected: bool) -> list[Row]:
     """Append a line's message to `prefix`, and wrap it with a hanging indent."""
-    highlight = "+cursor" if is_selected else ""
+    highlight = "+selected" if is_selected else ""
     message = entry.line.message
     first_field = _FIRST_FIELD.search(message)
     assert first_field is not None, "the pattern matches at the end of any text"

@@ -166,11 +166,11 @@ def _count_label(shown_count: int, total: int, key: str) -> str:
 
 
 def _event_row(trend: EventTrend, first_batch_index: int, name_width: int, *, is_selected: bool) -> list[Span]:
-    highlight = "+cursor" if is_selected else ""
+    highlight = "+selected" if is_selected else ""
     style = "warn" if trend.deviation else "text"
     (name,) = clip(((trend.name, f"{style}{highlight}"),), name_width - NAME_MARGIN)
     spans: list[Span] = [
-        ("▸" if is_selected else " ", "cursor" if is_selected else ""),
+        ("▸" if is_selected else " ", "selected" if is_selected else ""),
         deviation_arrow(trend.deviation),
         name,
     ]

@@ -23,7 +23,7 @@ def rows_per_pin(view: DrillView, width: int, selected: int = -1) -> list[list[R
         return [wrap_to_rows(NO_PINS, width - 2, "dim", " ")]
     result = []
     for index, (target, text) in enumerate(view.pins.items()):
-        lead, style = ("▸★ ", "text+cursor") if index == selected else (" ★ ", "text")
+        lead, style = ("▸★ ", "text+selected") if index == selected else (" ★ ", "text")
         label = f"{view.pin_labels[target]}  {text}" if target in view.pin_labels else f"the whole log {target}"
         result.append(wrap_to_rows(label, width - 2, style, lead, "accent", lines_max=6))
     return result

@@ -225,11 +225,13 @@ def _draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box, *, is_column: 
     more: list[str] = []
     places = _flow([*texts.values()], area, is_column=is_column)
     while shown and places[-1].rows[0] not in area.rows:  # hide the healthy ones first
-        shown.remove(max(reversed(shown), key=lambda node: (not node.is_selected, node.role.style == "follower")))
+        shown.remove(
+            max(reversed(shown), key=lambda node: (not node.cursor.has_pointer, node.role.style == "follower"))
+        )
         more = [f"+{len(nodes) - len(shown)} more"]
         places = _flow([*(texts[node] for node in shown), *more], area, is_column=is_column)
     for node, place in zip(shown, places, strict=False):
-        canvas.put(place.columns.start, place.rows[0], texts[node], "cursor" if node.is_selected else node.role.style)
+        canvas.put(place.columns.start, place.rows[0], texts[node], node.cursor.style_name(node.role.style))
     if more:
         canvas.put(places[-1].columns.start, places[-1].rows[0], more[0], "dim")
     return {node.id: place for node, place in zip(shown, places, strict=False)}

@@ -79,8 +79,8 @@ def _running_state_by_variant(running_view: IncidentView) -> dict[str, str]:
 def _render_entry(
     entry: CatalogEntry, width: int, running_state_by_variant: dict[str, str], *, is_selected: bool
 ) -> list[Span]:
-    highlight = "+cursor" if is_selected else ""
-    mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running_state_by_variant else (" ", "")
+    highlight = "+selected" if is_selected else ""
+    mark = ("▸", "selected") if is_selected else ("▶", "accent") if running_state_by_variant else (" ", "")
     spans: list[Span] = [mark, (f"{format_incident_number(entry.number)} ", f"axis{highlight}")]
     spans.append((entry.title, f"{'text' if entry.implemented else 'dim'}{highlight}"))
     if not entry.implemented:

@@ -25,11 +25,11 @@ def render_process_lane(
 ) -> Line:
     """Render a process's lane with its label: name, state and PID."""
     glyph, style = process_glyph(process, run, ascii=ui.ascii)
-    highlight = "+cursor" if is_selected else ""
+    highlight = "+selected" if is_selected else ""
     pid_text = str(process.pid) if process.pid and not ui.presenting else ""
     name = f"{process.name[:NAME_WIDTH]:<{NAME_WIDTH}} "
     state = (f"{glyph}{process_state_letter(process, run):<1} ", style)
-    spans: list[Span] = [("▸" if is_selected else " ", "cursor" if is_selected else "")]
+    spans: list[Span] = [("▸" if is_selected else " ", "selected" if is_selected else "")]
     if process.link_ends:  # a proxy's name is uninformative, so show its link in place of the PID
         link_width = LABEL_WIDTH - 1 - len(process.name) - 1 - len(state[0])
         link = _link_label(process.link_ends, link_width - 1)

@@ -96,7 +96,7 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, position:
         x - len(name) if is_left_half else x + 1,
         y,
         name,
-        "title+cursor" if name == ui.mode_state(IncidentState).process else "title",
+        "title+selected" if name == ui.mode_state(IncidentState).process else "title",
     )
     canvas.put(x - len(name) - len(gained) if is_left_half else x + len(name) + 1, y, gained, "warn")
 

@@ -55,7 +55,7 @@ def render_server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     activity = describe_activity(run, name)
     return [
         process_glyph(process, run, ascii=ui.ascii),
-        (name, "title+cursor" if is_selected else "title"),
+        (name, "title+selected" if is_selected else "title"),
         *([(" ", ""), activity] if activity[0] else []),
     ]
 

@@ -103,9 +103,9 @@ def _render_setting(
     view: IncidentView, setting: SettingInfo, ui: UiState, offsets: list[int], *, is_selected: bool
 ) -> list[Span]:
     state = ui.mode_state(IncidentState)
-    highlight = "+cursor" if is_selected else ""
+    highlight = "+selected" if is_selected else ""
     spans: list[Span] = [
-        ("▸ " if is_selected else "  ", "cursor" if is_selected else ""),
+        ("▸ " if is_selected else "  ", "selected" if is_selected else ""),
         (setting.name, f"title{highlight}"),
     ]
     for i, variant in enumerate(VARIANTS):
@@ -114,7 +114,7 @@ def _render_setting(
         changed = not is_pending and value != setting.default_value(variant)
         value += CHANGED_MARK if changed else ""
         style = "warn" if is_pending or changed else "accent" if setting.broken_value != setting.fixed_value else "dim"
-        spans.append((value, f"{style}{'+cursor' if is_selected and variant == state.variant else ''}"))
+        spans.append((value, f"{style}{'+selected' if is_selected and variant == state.variant else ''}"))
     pad(spans, offsets[-1])
     live = setting.is_live and view.accepts_commands(state.variant)
     spans.append((LIVE_NOTE if live else "live" if setting.is_live else "", "key" if live else "warn"))

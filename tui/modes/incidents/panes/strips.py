@@ -116,7 +116,7 @@ def _render_strip(column: Column, strip: Strip, entries_per_cell: int) -> list[S
     for cell_index, start in enumerate(range(0, len(strip.levels), entries_per_cell)):
         level = max(strip.levels[start : start + entries_per_cell])
         if cell_index in marked:
-            cells.append((HIGHLIGHT_GLYPH, "marked+cursor"))
+            cells.append((HIGHLIGHT_GLYPH, "marked+selected"))
         elif start >= used:
             cells.append((SHADES[0], "faint"))
         else:

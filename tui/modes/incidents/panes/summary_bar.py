@@ -66,7 +66,7 @@ def _render_process_states(view: IncidentView, ui: UiState, width: int) -> list[
     for variant, run in ({selected: shown[selected]} if has_names else shown).items():
         is_selected = variant == selected
         spans += [
-            ("▸" if is_selected else " ", "cursor" if is_selected else ""),
+            ("▸" if is_selected else " ", "selected" if is_selected else ""),
             (f"{VARIANT_LABELS[variant]} ", "title" if is_selected else "dim"),
             ("[", "faint"),
         ]
@@ -94,7 +94,7 @@ def _render_process_names(run: RunView, ui: UiState, max_width: int) -> list[Spa
     entries: list[list[Span]] = [
         [
             process_glyph(each, run, ascii=ui.ascii),
-            (f"▸{target}", "cursor") if each.name == target else (f" {each.name}", "dim"),
+            (f"▸{target}", "selected") if each.name == target else (f" {each.name}", "dim"),
             (" ", ""),
         ]
         for each in processes

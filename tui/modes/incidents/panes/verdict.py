@@ -109,11 +109,11 @@ def _render_violations(outcome: Outcome, ui: UiState, width: int) -> list[list[R
         first, *more = wrap_to_rows(
             evidence.text,
             width,
-            "text+cursor" if is_selected else "text",
+            "text+selected" if is_selected else "text",
             "   ",
             lines_max=ITEM_LINES_MAX if is_selected else 3,
         )
-        head: list[Span] = [("▸" if is_selected else " ", "cursor" if is_selected else ""), ("✖ ", "bad"), *first[1:]]
+        head: list[Span] = [("▸" if is_selected else " ", "selected" if is_selected else ""), ("✖ ", "bad"), *first[1:]]
         locations = [] if more else [(f"  {record}", "dim") for record in evidence.records]
         blocks.append([tuple(_drop_overflow([*head, *locations], width, spans_min=len(head))), *more])
     return blocks

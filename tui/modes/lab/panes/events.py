@@ -79,14 +79,14 @@ def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: i
     lab_start_us = view.lab.at_us if view.lab else 0
     # Show hundredths of a second: a whole election can fit in one tenth.
     hundredths = max(0, group.first_us - lab_start_us) // 10_000 % 10
-    style_suffix = "+cursor" if is_selected else ""
+    style_suffix = "+selected" if is_selected else ""
     head: Row = (
-        ("▸" if is_selected else " ", "cursor" if is_selected else "axis"),
+        ("▸" if is_selected else " ", "selected" if is_selected else "axis"),
         (f"{format_clock(group.first_us, lab_start_us)}{hundredths} ", f"axis{style_suffix}"),
         (label_reporters(view, group).ljust(node_width), f"dim{style_suffix}"),
         (f"{display_tag(group.kind):<8}", KIND_STYLES.get(group.kind, "") + style_suffix),
     )
-    style = "cursor" if is_selected else "dim" if group.kind in ("VOTE", "START") else ""
+    style = "selected" if is_selected else "dim" if group.kind in ("VOTE", "START") else ""
     indent = width_of(head)
     if width - indent < FIRST_LINE_WIDTH_MIN:
         text = truncate_at_clause(group.text, max(0, width - indent - len(group.repeat_suffix)))

@@ -27,9 +27,8 @@ PREVIEW_ROWS = 2
 
 def target_nodes(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
     """Return the nodes that the user has marked, in numeric order, or the selected node if none is marked."""
-    state = ui.mode_state(LabState)
-    marked = [node for node in state.marked_nodes if node in view.nodes]
-    return tuple(sorted_by_number(marked)) or ((state.selected_node,) if state.selected_node in view.nodes else ())
+    targets = ui.mode_state(LabState).selection.targets
+    return tuple(sorted_by_number(node for node in targets if node in view.nodes))
 
 
 def build_partition_command(ui: UiState, roster: Roster) -> str:

@@ -176,17 +176,17 @@ def _node_row(
     has_address: bool,
 ) -> Row:
     node = view.nodes[node_id]
-    selection = ui.mode_state(LabState)
-    is_selected = node_id == selection.selected_node
+    cursor = ui.mode_state(LabState).selection.cursor_at(node_id)
     state = display_state(view, node_id)
     glyph, state_style = (UNRESPONSIVE_GLYPH, "warn") if state == UNRESPONSIVE else (node_glyph(state, ui.ascii), state)
     name = view.name_of(node_id)
     if len(name) > name_width:  # the instances of a server differ only at the end of their names
         name = f"…{name[-name_width:][1:]}"
+    name_style = cursor.style_name("title")
     spans: list[Span] = [
-        ("▸" if is_selected else " ", "marked"),
-        (("+" if ui.ascii else "•") if node_id in selection.marked_nodes else " ", "marked"),
-        (name.ljust(name_width), "title"),
+        ("▸" if cursor.has_pointer else " ", name_style),
+        (("+" if ui.ascii else "•") if cursor.is_marked else " ", name_style),
+        (name.ljust(name_width), name_style),
         (f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
         (f"{glyph} {describe_state(view, node_id)[:state_width]:<{state_width}}", state_style),
     ]
@@ -196,4 +196,4 @@ def _node_row(
     for column in columns:
         text, style = column.format_value(node, traffic)
         spans.append((text.rjust(column.width), style))
-    return tuple((text, f"{style}+cursor") for text, style in spans) if is_selected else tuple(spans)
+    return tuple(spans)

@@ -41,7 +41,7 @@ def _list_symbols(frame: Frame, emphasis: Emphasis) -> Iterator[Symbol]:
     """Yield the most needed first. The clip's labels are listed even while not in flight, or the row would flicker."""
     protocol = frame.focus.protocol
     if frame.has_logs:
-        yield Symbol("✓", "text+inverse", "known as committed")
+        yield Symbol("✓", "title+tinted", "known as committed")
         if frame.began_us is not None:
             yield Symbol("bright", "text", "= in caption" if names_entries(frame, emphasis) else "= logs differ")
     elif frame.faults:

@@ -52,13 +52,14 @@ def draw_logs(canvas: Canvas, frame: Frame, columns: Mapping[NodeId, range], row
             label = _describe_entry(frame, node, index, term, content if width >= _CONTENT_WIDTH_MIN else "")
             is_prominent = emphasis.names_entry(index, content) if has_named else index in disputed
             fill = "inverse" if is_prominent else "tinted"
+            mark_style = "dim+inverse" if is_prominent else "title+tinted"  # "title+inverse" looks like the cursor
             text = label.fitted(width - len(mark))
             text = f" {text}" if cell_len(text) < width - len(mark) else text
             for y in range(top, top + height):
                 is_middle = y == top + height // 2
                 canvas.put(left, y, set_cell_size(text if is_middle else "", width), f"{label.style}+{fill}")
                 if index <= node.commit:
-                    canvas.put(left + width - len(mark), y, mark if is_middle else " " * len(mark), f"title+{fill}")
+                    canvas.put(left + width - len(mark), y, mark if is_middle else " " * len(mark), mark_style)
 
 
 def _choose_indexes(nodes: list[PicturedNode], room: int, named: list[int]) -> list[int]:

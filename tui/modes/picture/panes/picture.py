@@ -16,7 +16,6 @@ from cluster.causes.participants import is_node
 from cluster.causes.picture.emphasis import read_emphasis
 from cluster.causes.picture.focus import RUMOUR, SUSPICION
 from cluster.causes.picture.frames import Frame
-from cluster.core.types import NodeId
 from cluster.telemetry.turns import SentMessage
 from tui.modes.picture.panes import summary
 from tui.modes.picture.panes.gauges import draw_gauges
@@ -32,6 +31,7 @@ from tui.widgets.cluster_picture.messages import DrawnMessage, Traffic
 from tui.widgets.cluster_picture.picture import draw_wall
 from tui.widgets.cluster_picture.stage import Stage, arrange_cards, arrange_tiles, count_lanes, count_tile_rows
 from tui.widgets.cluster_picture.tree import arrange_tree, join_siblings
+from tui.widgets.cursor import NodeSelection
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import ASCII_TRANSLATION, count, fit
 
@@ -46,7 +46,7 @@ _LOG_WIDTH_MIN = 4  # a term, the commit mark and a gap
 class Staging(NamedTuple):
     """What to point out. With a `caption`, the events stay below the picture, which gets the whole width."""
 
-    selected_node: NodeId = ""
+    selection: NodeSelection = NodeSelection()
     selected_message: SentMessage | None = None
     caption: str | None = None
 
@@ -81,7 +81,7 @@ class Drawing:
         self._ascii = ascii
         self._emphasis = read_emphasis(staging.caption or "")
         self._nodes = {
-            node.node: describe_node(frame, node)._replace(is_selected=node.node == staging.selected_node)
+            node.node: describe_node(frame, node)._replace(cursor=staging.selection.cursor_at(node.node))
             for node in frame.nodes
         }
         self._tile_width = 1 + max((cell_len(node.name) for node in self._nodes.values()), default=0)
@@ -226,7 +226,7 @@ class Drawing:
         ends = {end for each in (*links, *messages) for end in each[:2]}
         if (box := stage.boxes.get(frame.client)) and frame.client in ends:
             tag = frame.client.center(len(box.columns))
-            self.canvas.put(box.columns.start, box.rows[len(box.rows) // 2], tag, "text+inverse")
+            self.canvas.put(box.columns.start, box.rows[len(box.rows) // 2], tag, "dim+inverse")
         if hidden := len(self._nodes.keys() - stage.boxes.keys()):
             return f"{count(hidden, 'node')} not drawn"
         if missing := len(messages) - len(self.drawn):

@@ -16,6 +16,7 @@ from tui.modes.picture.panes import picture
 from tui.modes.talk.view import TalkView
 from tui.shell.privacy import redact_view
 from tui.state import Row, UiState
+from tui.widgets.cursor import NodeSelection
 from tui.widgets.drawing.spans import fit, window_around
 
 _SHORTEST_SPAN = CHART_SPANS_S.index(min(CHART_SPANS_S))  # a longer chart would show the reset before the part
@@ -58,7 +59,8 @@ def _render_picture(view: TalkView, scene: Scene, ui: UiState, width: int, heigh
         _mark_dropped(flight) if flight.sent.number in dropped and frame.screen_s < flight.ended_s else flight
         for flight in frame.flights
     )
-    staging = picture.Staging(view.selected_node, view.selected_message, "" if view.improvised else scene.caption)
+    selection = NodeSelection(view.selected_node)
+    staging = picture.Staging(selection, view.selected_message, "" if view.improvised else scene.caption)
     return picture.render_frame(replace(frame, flights=flights), ui, width, height, staging)
 
 

@@ -13,6 +13,7 @@ from tests.tui.row_text import joined_text
 from tui.modes.lab.panes.gossip.tree import render_tree
 from tui.modes.lab.panes.raft import logs
 from tui.state import UiState
+from tui.widgets.cursor import NodeSelection
 from tui.widgets.drawing.node_glyphs import display_states
 
 
@@ -30,7 +31,7 @@ def test_neighbors_in_a_rumor_tree_are_joined_as_siblings():
     view = fold_all(EMPTY, simulate("at 1 rumor from n1 hello", 2, nodes=25))
     reach = measure_reach(view, view.rumours[-1])
     senders = {delivery.node: delivery.sender for delivery in reach.deliveries}
-    text = joined_text(render_tree(view, reach, "n1", 80, 8))
+    text = joined_text(render_tree(view, reach, NodeSelection("n1"), 80, 8))
     pairs = re.findall(r"(n\d+) *&(?=(n\d+))", text)
     assert pairs
     assert all(senders[left] == senders[right] for left, right in pairs)

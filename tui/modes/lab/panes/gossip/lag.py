@@ -34,7 +34,8 @@ from tui.modes.lab.panes.gossip.lag_table import (
 )
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_into_lines, wrap_to_rows
+from tui.widgets.cursor import Cursor
+from tui.widgets.drawing.spans import count, duration, fit, merge_spans, pack_into_lines, width_of, wrap_to_rows
 
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN_HEARTBEATS = 5
@@ -93,13 +94,16 @@ def _render_observer_row(
     layout: ColumnLayout,
     label_width: int,
 ) -> list[Span]:
-    is_selected = ui.mode_state(LabState).selected_node in observers
+    selection = ui.mode_state(LabState).selection
+    # A row of several observers is not highlighted, because a fault key strikes only some of them.
+    cursor = selection.cursor_at(observers[0]) if len(observers) == 1 else Cursor(selection.node in observers)
     name = observers[0] if len(observers) == 1 else f"{observers[0]}+"
     letter = side_letter(view.nodes[observers[0]].side)
-    spans: list[Span] = [("▸" if is_selected else " ", "cursor")]
+    spans: list[Span] = [cursor.margin]
     if is_partitioned(view):
         spans.append((letter + " ", f"side.{letter.lower()}"))
-    spans.append((name.ljust(label_width - 1 - (2 if is_partitioned(view) else 0)), "title" if is_selected else ""))
+    spans.append((name, cursor.style_name("")))
+    spans.append((" " * (label_width - width_of(spans)), ""))
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:

@@ -11,6 +11,7 @@ from cluster.telemetry.reach import Absence
 from tui.widgets.cluster_picture.cards import draw_border, put_centred
 from tui.widgets.cluster_picture.layout import Box
 from tui.widgets.cluster_picture.scene import Label, Node
+from tui.widgets.cursor import NodeSelection
 from tui.widgets.drawing.canvas import Canvas
 
 HEADING = Label(("no rumor",), "warn+bold")
@@ -41,12 +42,12 @@ def measure_column(nodes: Sequence[Missing], height: int, width_max: int) -> int
     return max(_COLUMN_WIDTH_MIN, min(width_max, names_width))
 
 
-def draw_column(canvas: Canvas, nodes: Sequence[Missing], selected: NodeId, area: Box) -> None:
+def draw_column(canvas: Canvas, nodes: Sequence[Missing], selection: NodeSelection, area: Box) -> None:
     """Draw a heading, and below it a card or a line for each node, or else the names under each reason."""
     canvas.put(area.columns.start, area.rows.start, HEADING.wordings[0], HEADING.style)
     rows = area.rows[1:]
     if len(nodes) > len(rows):
-        _draw_groups(canvas, nodes, selected, Box(area.columns, rows))
+        _draw_groups(canvas, nodes, selection, Box(area.columns, rows))
         return
     has_cards = _CARD_HEIGHT * len(nodes) <= len(rows)
     for index, (node, reason, has_lost) in enumerate(nodes):
@@ -58,11 +59,10 @@ def draw_column(canvas: Canvas, nodes: Sequence[Missing], selected: NodeId, area
             note = " lost it " if has_lost else " running " if style == "follower" else ""
             put_centred(canvas, area.columns, y + 1, note, "dim")
         canvas.put(x, y, f"{glyph} {node} {words}", style)
-        if node == selected:
-            canvas.put(x + 2, y, node, "badge")
+        canvas.put(x + 2, y, node, selection.cursor_at(node).style_in_picture(style))
 
 
-def _draw_groups(canvas: Canvas, nodes: Sequence[Missing], selected: NodeId, area: Box) -> None:
+def _draw_groups(canvas: Canvas, nodes: Sequence[Missing], selection: NodeSelection, area: Box) -> None:
     groups: dict[Absence, list[NodeId]] = defaultdict(list)
     for each in nodes:
         groups[each.reason].append(each.node)
@@ -78,10 +78,10 @@ def _draw_groups(canvas: Canvas, nodes: Sequence[Missing], selected: NodeId, are
         places = [(x, y) for y in own[1:] for x in lefts]
         if len(names) > len(places) > 0:
             canvas.put(*places.pop(), f"+{len(names) - len(places)}", "dim")
-            if selected in names[len(places) :]:
-                names.insert(0, selected)
+            if selection.node in names[len(places) :]:
+                names.insert(0, selection.node)
         for name, place in zip(names, places, strict=False):
-            canvas.put(*place, name, "badge" if name == selected else style)
+            canvas.put(*place, name, selection.cursor_at(name).style_in_picture(style))
 
 
 def _measure_name(nodes: Sequence[Missing]) -> int:

@@ -38,10 +38,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if curve_height < _CURVE_HEIGHT_MIN:
         curve_height = 0
     reach = measure_reach(view, rumour)
-    selected = ui.mode_state(LabState).selected_node
+    selection = ui.mode_state(LabState).selection
     lines = [
-        _render_title(view, ui, rumour, _describe_sender(reach, selected), width),
-        *render_tree(view, reach, selected, width, free - curve_height - 1),
+        _render_title(view, ui, rumour, _describe_sender(reach, selection.node), width),
+        *render_tree(view, reach, selection, width, free - curve_height - 1),
         *(render_curve(view, reach, width, curve_height) if curve_height else ()),
         *views,
     ]

@@ -23,6 +23,7 @@ from tui.widgets.cluster_picture.picture import WALL_TEXT, draw_wall
 from tui.widgets.cluster_picture.scene import Label, Link, Node, Stroke
 from tui.widgets.cluster_picture.stage import Stage
 from tui.widgets.cluster_picture.tree import count_hops, fit_first_deliveries, fit_tree, join_siblings
+from tui.widgets.cursor import NodeSelection
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import duration
 
@@ -51,7 +52,7 @@ class _Tile(NamedTuple):
     note: str
 
 
-def render_tree(view: ClusterView, reach: Reach, selected: NodeId, width: int, height: int) -> list[Row]:
+def render_tree(view: ClusterView, reach: Reach, selection: NodeSelection, width: int, height: int) -> list[Row]:
     """Return exactly `height` rows."""
     if width < _SIZE_MIN[0] or height < _SIZE_MIN[1]:
         return [()] * height
@@ -60,7 +61,7 @@ def render_tree(view: ClusterView, reach: Reach, selected: NodeId, width: int, h
     missing = [Missing(node, reach.missing[node], node not in never_reached) for node in lacking]
     near = tuple(each for each in missing if each.node not in reach.unreachable)
     far = tuple(each for each in missing if each.node in reach.unreachable)
-    return _draw(_list_tiles(view, reach), near, far, selected, width, height)
+    return _draw(_list_tiles(view, reach), near, far, selection, width, height)
 
 
 def _list_tiles(view: ClusterView, reach: Reach) -> tuple[_Tile, ...]:
@@ -87,7 +88,7 @@ def _draw(
     tiles: tuple[_Tile, ...],
     near: tuple[Missing, ...],
     far: tuple[Missing, ...],
-    selected: NodeId,
+    selection: NodeSelection,
     width: int,
     height: int,
 ) -> list[Row]:
@@ -98,7 +99,7 @@ def _draw(
     column_width_max = width // (5 if near and far else 3)
     for nodes in filter(None, (far, near)):
         left = right - measure_column(nodes, height, column_width_max)
-        draw_column(canvas, nodes, selected, Box(range(left, right), rows))
+        draw_column(canvas, nodes, selection, Box(range(left, right), rows))
         right = left - 2
         if nodes is far:
             wall = left - 1 - _WALL_WIDTH
@@ -107,13 +108,13 @@ def _draw(
                 canvas.put(wall, 0, WALL_TEXT, "cut+inverse")
                 canvas.put(wall + len(WALL_TEXT), 0, f" {HEADING.wordings[0]}", HEADING.style)
             right = wall - (1 if near else _BLOCKED_ARROW_WIDTH)
-    stage = _draw_deliveries(canvas, tiles, selected, Box(range(1, right), rows))
+    stage = _draw_deliveries(canvas, tiles, selection, Box(range(1, right), rows))
     if wall is not None:
         _draw_blocked_arrows(canvas, tiles, stage, wall)
     return canvas.to_rows()
 
 
-def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selected: NodeId, area: Box) -> Stage:
+def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selection: NodeSelection, area: Box) -> Stage:
     """Draw the tree with the widest tiles that fit. If none do, draw a part, and count the rest."""
     name_width = max(len(tile.node) + 2 * (tile.style == "dim") + (tile.style == "paused") for tile in tiles)
     label_width = max(len(_label(tile)) for tile in tiles)
@@ -126,7 +127,9 @@ def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selected: NodeId, a
             break
     else:
         below = Box(columns, area.rows[1:-1])
-        shallow = [tile for tile in _put_path_first(tiles, selected) if tile.hop < count_hops(name_width, columns)]
+        shallow = [
+            tile for tile in _put_path_first(tiles, selection.node) if tile.hop < count_hops(name_width, columns)
+        ]
         stage, lefts = fit_first_deliveries(_pair_keys(shallow), name_width, below)
         _count_omitted(canvas, [tile for tile in tiles if tile.key not in stage.boxes], lefts, area)
     for hop, x in enumerate(lefts):
@@ -135,7 +138,7 @@ def _draw_deliveries(canvas: Canvas, tiles: Sequence[_Tile], selected: NodeId, a
         canvas.put(x, area.rows.start, heading.fitted(min(lefts.step - 1, area.columns.stop + 1 - x)), "heading")
     shown = [tile for tile in tiles if tile.key in stage.boxes]
     for tile in shown:
-        _draw_tile(canvas, tile, stage.boxes[tile.key], has_glyph=tile_width >= label_width, selected=selected)
+        _draw_tile(canvas, tile, stage.boxes[tile.key], has_glyph=tile_width >= label_width, selection=selection)
     join_siblings(canvas, list(stage.boxes.values()))
     links = [
         Link(tile.parent, tile.key, "good", Stroke.DASHED if tile.sender == UNKNOWN_SENDER else Stroke.HEAVY)
@@ -171,7 +174,7 @@ def _label(tile: _Tile) -> str:
     return {"good": f"◉ {tile.node}", "paused": f"‖ {tile.node}", "dim": f"({tile.node})"}[tile.style]
 
 
-def _draw_tile(canvas: Canvas, tile: _Tile, box: Box, *, has_glyph: bool, selected: NodeId) -> None:
+def _draw_tile(canvas: Canvas, tile: _Tile, box: Box, *, has_glyph: bool, selection: NodeSelection) -> None:
     has_border = len(box.rows) > 1
     inside = box.columns[1:-1] if has_border else box.columns
     y = box.rows[len(box.rows) // 2]
@@ -184,8 +187,9 @@ def _draw_tile(canvas: Canvas, tile: _Tile, box: Box, *, has_glyph: bool, select
         note = tile.note or ("" if has_detail else tile.delay)
         put_centred(canvas, inside, y + 1, Label((f" {note} ", note, "")).fitted(len(inside)) if note else "", "dim")
     canvas.put(inside.start, y, text, tile.style if has_border else f"{tile.style}+tinted+bold")
-    if tile.node == selected and tile.style != "dim":
-        canvas.put(inside.start + label.index(tile.node), y, tile.node, "badge")
+    highlight = selection.cursor_at(tile.node).style_in_picture("")
+    if highlight and tile.style != "dim":
+        canvas.put(inside.start + label.index(tile.node), y, tile.node, highlight)
 
 
 def _draw_blocked_arrows(canvas: Canvas, tiles: Sequence[_Tile], stage: Stage, wall: int) -> None:

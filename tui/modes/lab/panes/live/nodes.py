@@ -27,6 +27,7 @@ from tui.modes.lab.connectivity import (
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, format_phi, reported_phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
+from tui.widgets.cursor import Cursor
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS, display_states, node_glyph, state_name
 from tui.widgets.drawing.spans import clip, duration, fit, width_of, window_around
 
@@ -143,8 +144,7 @@ class _RowInputs(NamedTuple):
     phi_tenths: int
     threshold_tenths: float
     commit_lag: int | None
-    is_selected: bool
-    is_marked: bool
+    cursor: Cursor
     name_style: str
     ascii: bool
     spell_roles: bool
@@ -175,11 +175,8 @@ def _render_node_rows(
         if grouped and node.side != side:
             side = node.side
             body.append(("", _render_side_heading(view, ui, side, width)))
-        is_selected = name == state.selected_node
-        marked = name in state.marked_nodes
-        style = (
-            "cursor" if is_selected else "marked" if marked else side_style(node.side) if is_partitioned(view) else ""
-        )
+        cursor = state.selection.cursor_at(name)
+        style = cursor.style_name(side_style(node.side) if is_partitioned(view) else "")
         lag = None if leader is not None and leader.node == name else highest_commit - _commit_index(node)
         note = tuple(_render_fault_column(view, ui, node, states[name], faults.get(name, ())))
         inputs = _RowInputs(
@@ -187,8 +184,7 @@ def _render_node_rows(
             phi_tenths=suspicion.get(name, NO_EVIDENCE),
             threshold_tenths=threshold,
             commit_lag=lag,
-            is_selected=is_selected,
-            is_marked=marked,
+            cursor=cursor,
             name_style=style,
             ascii=ui.ascii,
             spell_roles=spell_roles,
@@ -270,8 +266,8 @@ def _rtt_and_cpu_values(node: NodeView) -> dict[str, Span]:
 
 @memoize_last_per_node
 def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
-    pointer = (">" if inputs.ascii else "▸") if inputs.is_selected else " "
-    mark = ("+" if inputs.ascii else "•") if inputs.is_marked else " "
+    pointer = (">" if inputs.ascii else "▸") if inputs.cursor.has_pointer else " "
+    mark = ("+" if inputs.ascii else "•") if inputs.cursor.is_marked else " "
     dimmed = node.process != "up"
     values = _column_values(node, inputs)
     glyph = node_glyph(inputs.display_state, inputs.ascii)
@@ -282,8 +278,7 @@ def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[st
         else f"{glyph}{NODE_GLYPHS[inputs.display_state][2]}"
     )
     spans: list[Span] = [
-        (pointer, "cursor" if inputs.is_selected else ""),
-        (mark, "marked"),
+        (pointer + mark, inputs.cursor.style_name("title")),
         (f" {node.node:<4}", inputs.name_style),
         (role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.display_state),
     ]

@@ -142,7 +142,8 @@ def _render_number_matrix(
             spans += [(separator, "bad"), (" " * (column_width - 1 - len(text)), ""), (text, style), (" ", "")]
         return tuple(spans)
 
-    names = [(node, "cursor" if node == ui.mode_state(LabState).selected_node else "axis") for node in nodes]
+    selection = ui.mode_state(LabState).selection
+    names = [(node, selection.cursor_at(node).style_in_picture("axis")) for node in nodes]
     body = [row(("", ""), [(shorten_name(view.name_of(node), column_width - 1), style) for node, style in names])]
     for name, observer in zip(names, nodes, strict=True):
         body.append(row(name, _format_phi_values(view, ui, observer, tuple(nodes), column_width - 1)))
@@ -173,7 +174,7 @@ def _format_phi_values(
             cause = node.suspects.get(subject)
             spans.append((CELL_BY_CAUSE[cause], STYLE_BY_CAUSE[cause]) if cause else ("ok", "dim"))
         elif (observer, subject) == (state.observer_node, state.selected_node):
-            spans.append((format_phi(tenths).rjust(3), "cursor"))
+            spans.append((format_phi(tenths).rjust(3), "selected"))
         else:
             spans.append((format_phi(tenths).rjust(3), _number_style(tenths, threshold)))
     return spans
@@ -208,10 +209,10 @@ def _render_shaded_matrix(view: ClusterView, ui: UiState, nodes: list[NodeId]) -
     head: list[Span] = [(" " * label_width(view), "")]
     for x, node in enumerate(nodes):
         head.append((separator if x and sides[x] != sides[x - 1] else "", "bad"))
-        head.append((f"{node[1:]:>2}", "cursor" if node == state.selected_node else "axis"))
+        head.append((f"{node[1:]:>2}", state.selection.cursor_at(node).style_in_picture("axis")))
     body: list[Row] = [tuple(head)]
     for y, line in enumerate(level_matrix(view, nodes)):
-        label = (f"{_format_label(view, nodes[y])} ", "cursor" if nodes[y] == state.selected_node else "axis")
+        label = (f"{_format_label(view, nodes[y])} ", state.selection.cursor_at(nodes[y]).style_in_picture("axis"))
         spans: list[Span] = [label]
         for x, value in enumerate(line):
             if x and sides[x] != sides[x - 1]:

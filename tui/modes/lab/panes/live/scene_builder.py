@@ -46,7 +46,7 @@ class SceneBuilder(ABC):
         self.overview = overview
         self.members = members
         self._ui = ui
-        self._selection = ui.mode_state(LabState)
+        self._state = ui.mode_state(LabState)
         self._faults = label_faults(view)
 
     @abstractmethod
@@ -94,7 +94,7 @@ class SceneBuilder(ABC):
             is_rumor_old=self.overview.spread is not None and self.overview.spread.is_old,
             opinions=None if caption is None else tuple((node, self._list_opinions(node)) for node in sorted(detailed)),
             opinions_caption=caption or Label(),
-            is_grid=self._selection.layout == "grid",
+            is_grid=self._state.layout == "grid",
         )
 
     def _describe(self, node: NodeId, is_detailed: bool) -> Node:
@@ -110,8 +110,7 @@ class SceneBuilder(ABC):
             lacks_rumor=spread is not None and node in spread.waiting,
             is_suspected=suspicion is not None and suspicion.is_majority,
             is_minor=node not in self.members,
-            is_selected=node == self._selection.selected_node,
-            is_marked=node in self._selection.marked_nodes,
+            cursor=self._state.selection.cursor_at(node),
         )
         return self._add_details(chip) if is_detailed else chip
 

@@ -30,7 +30,7 @@ def _arrange(view: ClusterView, state: LabState, logs: dict[NodeId, NodeLog]) ->
     is_by_side = state.order == "side" or not is_partitioned(view)
     by_side: dict[int, list[NodeLog]] = {}
     for node in nodes:
-        log = logs[node]._replace(is_selected=node == state.selected_node, is_marked=node in state.marked_nodes)
+        log = logs[node]._replace(cursor=state.selection.cursor_at(node))
         by_side.setdefault(view.nodes[node].side if is_by_side else 0, []).append(log)
     return [Side(by_side[side], _describe_side(view, side) if is_by_side else None) for side in sorted(by_side)]
 

@@ -95,11 +95,12 @@ def _render_follower(
 ) -> list[Span]:
     lag = _lag_in_entries(leader, peer)
     has_all_committed = peer.match_index >= leader.commit
-    is_selected = peer.node == ui.mode_state(LabState).selected_node
+    cursor = ui.mode_state(LabState).selection.cursor_at(peer.node)
     is_overdue = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
     return [
-        ("▸" if is_selected else " ", "cursor"),
-        (f"{peer.node:<4}", "title" if is_selected else ""),
+        cursor.margin,
+        (f"{peer.node:<3}", cursor.style_name("")),
+        (" ", ""),
         (node_glyph(display_state, ui.ascii), display_state),
         (" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
         (f"{'?' if lag is None else peer.match_index:>8}", ""),

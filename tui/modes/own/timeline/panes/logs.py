@@ -27,5 +27,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     }
     states = {name: state_at(branch.trace, name, step) for name in nodes}
     acting = next((turn.node for turn in branch.trace.turns_at(step)), "")
-    ui = ui.with_mode_fields(LabState, selected_node=acting)
-    return raft_logs.rows(replace(lab, nodes=nodes, traffic=replace(lab.traffic, states=states)), ui, width, height)
+    ui = ui.with_mode_fields(LabState, selected_node=acting, marked_nodes=())
+    drawn = raft_logs.rows(replace(lab, nodes=nodes, traffic=replace(lab.traffic, states=states)), ui, width, height)
+    # No key strikes the acting node.
+    return [tuple((text, "selected" if style == "cursor" else style) for text, style in row) for row in drawn]
