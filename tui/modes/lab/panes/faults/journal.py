@@ -71,7 +71,7 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     """Highlight an entry and put the cursor in its left margin."""
     (_, *first), *others = entry
     rows = [(("▸", ""), *first), *others]
-    return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
+    return [tuple((text, f"{style}+selected" if style else "selected") for text, style in row) for row in rows]
 
 
 def _render_entry(view: ClusterView, group: LineGroup, width: int, node_width: int) -> list[Row]:

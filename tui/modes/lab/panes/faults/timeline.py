@@ -125,7 +125,7 @@ class _Timeline:
         glyph = display.ascii_glyph if self._ui.ascii else display.glyph
         cursor, style = ("▸", "title") if fault.id == self._selected else (" ", "")
         digits = len(str(max(self._faults)))
-        name = [(cursor, "cursor"), (f"#{fault.id:<{digits}} ", "key"), (f"{glyph} ", display.style)]
+        name = [(cursor, "selected"), (f"#{fault.id:<{digits}} ", "key"), (f"{glyph} ", display.style)]
         name.append((name_fault(self._view, fault).fitted(self._chart_left - 1 - width_of(name)), style))
         return self._join(name, chart.draw_span(fault), self._draw_outcome(fault))
 

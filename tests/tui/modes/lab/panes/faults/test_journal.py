@@ -51,7 +51,7 @@ def test_selected_entry_is_centred_and_newer_entries_are_counted() -> None:
         ui = chosen(view, -back)
         for width, height in ((60, 6), (118, 12)):
             rows = journal.rows(view, ui, width, height)
-            marked = joined_text([row for row in rows if any(style.endswith("cursor") for _, style in row)])
+            marked = joined_text([row for row in rows if any(style.endswith("selected") for _, style in row)])
             clock, _, kind, *_ = format_selected_row("journal", view, ui).split()
             assert marked.startswith(f"▸{clock[:-1]}"), "it has no hundredths"
             assert kind in marked
