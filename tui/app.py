@@ -46,9 +46,9 @@ from tui.shell.pasting import CUT_PASTE, NO_FIELD, accept_paste
 from tui.shell.privacy import redact_paths
 from tui.shell.quitting import QuitHandler
 from tui.shell.screen import ModeScreen
-from tui.shell.store import Store
+from tui.shell.store import CommandResponse, Store
 from tui.shell.theming import ThemeManager
-from tui.shell.toasts import Toast
+from tui.shell.toasts import Toast, draw_toasts
 from tui.shell.urgent_events import is_key_result, is_new_leader
 from tui.state import UiState
 from tui.terminal.clipboard import Clipboard
@@ -197,19 +197,26 @@ class FaultlineApp(App[None]):
                 if self._clock is not None and any(is_key_result(event) for event in batch):
                     self._clock.request_for_response(urgent=any(is_new_leader(event) for event in batch))
                 for answer in responses:
-                    self.clear_notifications()  # the previous command's toast is out of date
-                    if not answer.ok:
-                        self.show_toast(answer.message or f"{answer.command} was rejected", bad=True)
-                    elif answer.undoable:
-                        # These panes show the command, and a short toast leaves room for the status.
-                        is_shown = self.visible_panes("story") or self.visible_panes("faultlist")
-                        self.show_toast("u to undo" if is_shown else f"{answer.command}   (u to undo)")
-                    elif answer.informative:
-                        self.show_toast(answer.line)
+                    self._show_response(answer)
         except FaultlineError as error:
             self.lost = str(error)
         closed = self.store.view.closed
         self.show_toast(self.lost or (f"lab stopped: {closed}" if closed else "lab stopped"), bad=bool(self.lost))
+
+    def _show_response(self, answer: CommandResponse) -> None:
+        self.clear_notifications()  # the previous command's toast is out of date
+        descriptions = (controller.describe_response(answer) for controller in self.context.created_controllers)
+        if description := next(filter(None, descriptions), ""):
+            self.show_toast(description, bad=not answer.ok)
+        elif not answer.ok:
+            self.show_toast(answer.message or f"{answer.command} was rejected", bad=True)
+        elif answer.undoable:
+            # These panes show the command, and a short toast leaves room for the status.
+            is_shown = self.visible_panes("story") or self.visible_panes("faultlist")
+            if isinstance(self.screen, ModeScreen):  # in a dialog, u is not the undo key
+                self.show_toast("u to undo" if is_shown else f"{answer.command}   (u to undo)")
+        elif answer.informative:
+            self.show_toast(answer.line)
 
     def _resync(self, view: ClusterView) -> None:
         """Catch up after a suspension, during which events were missed."""
@@ -265,6 +272,7 @@ class FaultlineApp(App[None]):
                 screen.toasts = self._toasts if screen is self.screen else ()
                 screen.repaint(shown, ui, controller.position())
             elif isinstance(screen, Overlay):
+                screen.make_room_for_toasts(len(draw_toasts(self._toasts, self.size.width)))
                 screen.repaint(view, ui)
             if isinstance(screen, CompleteFrames):
                 screen.write_delayed_frame()
@@ -439,6 +447,8 @@ class FaultlineApp(App[None]):
 
     def open(self, name: str, *arguments: object) -> None:
         """Open "help", "menu", "palette", "themes" or a mode's overlay. Its constructor receives `arguments`."""
+        if not any(toast.is_error for toast in self._toasts):
+            self.clear_notifications()  # a hint such as "u to undo" is about the keys of the screen below
         match name:
             case "palette":
                 self.action_command_palette()

@@ -63,12 +63,12 @@ async def test_screen_updates_on_the_event_rather_than_the_key_press() -> None:
 
 async def test_command_result_is_shown_with_an_undo_hint() -> None:
     async with dashboard() as (app, session, pilot):
-        await pilot.press("i")
+        await pilot.press("x")
         await painted(pilot)
-        session.emit(e.CommandDone(ZERO, "me", 1, "isolate n1", True, "#1 isolate n1"))
+        session.emit(e.CommandDone(ZERO, "me", 1, "crash n1", True, "#1 crash n1", fault=1))
         await painted(pilot)
         assert toasts(app) == ["u to undo"]
-        assert "last isolate n1" in text_of(app, "status")
+        assert "last crash n1" in text_of(app, "status")
 
 
 async def test_rejected_command_is_shown_as_a_toast() -> None:

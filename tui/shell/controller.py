@@ -16,7 +16,7 @@ from tui.shell.dashboard import Dashboard
 from tui.shell.mode import Mode
 from tui.shell.mode_set import ModeSet
 from tui.shell.prompts import PromptHandler
-from tui.shell.store import Store
+from tui.shell.store import CommandResponse, Store
 from tui.state import UiState
 
 APP_NAME = "faultline"
@@ -161,6 +161,10 @@ class Controller:
 
     def before_key(self) -> None:
         """Prepare for a key press, for example by clearing a notice."""
+
+    def describe_response(self, response: CommandResponse) -> str:
+        """Return the toast for the response to a command, or "" for the usual one."""
+        return ""
 
     def background_title(self) -> str:
         """Return a terminal title about running work, which takes precedence over `title`, or ""."""

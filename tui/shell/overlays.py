@@ -78,6 +78,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self._top = 0
         self._full_text: str | None = None  # the full text; None until the first frame
         self._is_copy_pending = False
+        self._toast_rows = 0
 
     def compose(self) -> ComposeResult:
         yield RowPane("overlay", self._theme_styles, framed=True)
@@ -117,6 +118,16 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         foot = self.render_footer(len(rows) - self._top - pane.content_height)
         shown = rows[self._top : self._top + pane.content_height]
         return pane.show([((" ", ""), *row) for row in shown], self.render_header(ui), foot, is_focused=True)
+
+    def make_room_for_toasts(self, rows: int) -> None:
+        """Keep the bottom border, which has the key hints, above the last `rows` rows of the screen."""
+        if rows == self._toast_rows or not self.is_mounted:
+            return
+        self._toast_rows = rows
+        styles = self.query_one(RowPane).styles
+        styles.margin = (0, 0, rows, 0)
+        styles.max_height = self.size.height - rows if rows else None
+        self.lay_out_now()
 
     def _copy(self) -> None:
         self._is_copy_pending = self._full_text is None

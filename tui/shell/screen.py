@@ -25,7 +25,7 @@ from cluster.telemetry.view import ClusterView
 from tui.shell.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.mode import View
 from tui.shell.painter import Painter, Pane
-from tui.shell.toasts import Toast, draw_toasts, share_status_row
+from tui.shell.toasts import Toast, draw_toasts, measure_status_room, share_status_row
 from tui.state import ModeView, Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.borders import fill_to_width
@@ -172,7 +172,7 @@ class ModeScreen(CompleteFrames):
         if self.has_class("-tiny"):
             return self._find_widget("card").show(_too_small_rows(*self.size))
         self._fit_preview(ui)
-        self._fit_toasts(ui)
+        self._fit_toasts(view, ui)
         self.place_panes(view, ui)
         changed = self._paint_bars(view, ui, position)
         focused = self.focused_pane(ui)
@@ -199,11 +199,12 @@ class ModeScreen(CompleteFrames):
             self._find_widget("narrator").styles.min_height = lines
             self.lay_out_now()
 
-    def _fit_toasts(self, ui: UiState) -> None:
+    def _fit_toasts(self, view: View, ui: UiState) -> None:
         """Give the status row the height of the toasts, even on a screen that hides it."""
-        height = len(draw_toasts(self.toasts, self.size.width))
-        if height and ui.prompt is not None:
-            height += 1  # the prompt's last row
+        toast_rows = draw_toasts(self.toasts, self.size.width)
+        height = len(toast_rows)
+        if height and (ui.prompt is not None or self._is_status_above(toast_rows, view, ui)):
+            height += 1  # the prompt's last row, or the status
         if height == self._toast_height:
             return
         status = self._find_widget("status")
@@ -213,6 +214,10 @@ class ModeScreen(CompleteFrames):
         status.styles.min_height = height
         status.styles.set_rule("display", "block" if height else None)
         self.lay_out_now()
+
+    def _is_status_above(self, toast_rows: list[Row], view: View, ui: UiState) -> bool:
+        head = self.status_head(view, ui)
+        return bool(head) and not measure_status_room(toast_rows, head, self.size.width)
 
     def item_count(self, view: View) -> int:
         """Return the number of items, such as nodes, on which the pane sizes depend."""
@@ -229,6 +234,10 @@ class ModeScreen(CompleteFrames):
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         """Return the screen's own content for the status row."""
         return []
+
+    def status_head(self, view: View, ui: UiState) -> Row:
+        """Return the start of `status` that must stay visible beside a toast and in presentation mode."""
+        return ()
 
     def border_hint(self, pane: str, ui: UiState) -> Row:
         """Return the key hint for the border of a pane. By default, only a pane that is shown alone has one."""
@@ -256,16 +265,23 @@ class ModeScreen(CompleteFrames):
             width, height = narrator.content_width, narrator.content_height
             rows = self.bar_rows(self.NARRATION_BAR_ID, view, ui, width, height)
             changed += narrator.show(_shade(rows, width, height) if self.SHADES_NARRATION else rows)
-            rows = self._status_bar_rows(view, ui, position, status.content_width)
-            if toast_rows:
-                rows = share_status_row(rows, toast_rows, status.content_width)
-            changed += status.show(rows)
+            changed += status.show(self._status_and_toast_rows(view, ui, position, toast_rows))
         keys = self._find_widget("keys")
         changed += keys.show(key_rows(self._painter.modes, ui, keys.content_width))
         if position is not None:
             timeline = self._find_widget("timeline")
             changed += timeline.show(render_timeline(position, ui, timeline.content_width))
         return changed
+
+    def _status_and_toast_rows(
+        self, view: View, ui: UiState, position: PlaybackProgress | None, toast_rows: list[Row]
+    ) -> list[Row]:
+        width = self.size.width
+        if not toast_rows or self._is_status_above(toast_rows, view, ui):
+            return self._status_bar_rows(view, ui, position, width) + toast_rows
+        if room := measure_status_room(toast_rows, self.status_head(view, ui), width):
+            return [share_status_row(self._status_bar_rows(view, ui, position, room), toast_rows[0], room)]
+        return toast_rows
 
     def _status_bar_rows(self, view: View, ui: UiState, position: PlaybackProgress | None, width: int) -> list[Row]:
         """Return the status row, which is normally the result of `status`.
@@ -274,7 +290,12 @@ class ModeScreen(CompleteFrames):
         """
         if position is not None:
             return render_chapter_summary(position, ui, width)
-        return recent_key_rows(ui, width) if ui.presenting else self.status(view, ui, width)
+        if ui.presenting:
+            head = self.status_head(view, ui)
+            start: Row = (*head, ("  ", "")) if head else ()
+            (keys,) = recent_key_rows(ui, max(0, width - width_of(start)))
+            return [start + keys]
+        return self.status(view, ui, width)
 
     def _find_widget(self, name: str) -> RowPane:
         return self.query_one(f"#{name}", RowPane)

@@ -70,6 +70,12 @@ class CommandResponse(msgspec.Struct, frozen=True):
             return self.message
         return f"{self.command}: {self.message}" if self.message and (self.informative or not self.ok) else self.command
 
+    @property
+    def status(self) -> StatusText:
+        """The status row's message. Its short form omits the response, which a toast has shown in full."""
+        short = self.command if self.ok else f"{self.command}: rejected"
+        return StatusText(self.line, short if short != self.line else "", failed=not self.ok)
+
 
 class Store:
     """Holds the dashboard's state and notifies listeners of every change.
@@ -126,7 +132,7 @@ class Store:
             if isinstance(event, CommandDone) and self._is_own_command(event)
         ]
         for answer in responses:
-            self.ui = replace(self.ui, status=StatusText(answer.line, failed=not answer.ok))
+            self.ui = replace(self.ui, status=answer.status)
         self._silent_s = 0
         if self.ui.silent_s or (responses and self.ui.pending):
             self.ui = replace(self.ui, silent_s=0, pending=tuple(self._pending_commands.values()))

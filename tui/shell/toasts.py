@@ -1,6 +1,7 @@
 """Draws toasts in the status row, where they cover no pane, narration or key.
 
-A short toast shares the row with the status. If the toasts need more rows, the screen's panes give them up.
+A short toast shares the row with the status. If the toasts need more rows, the screen's panes give them up. No toast
+covers the *head* of the status, which names the target of the fault keys.
 """
 
 from __future__ import annotations
@@ -32,11 +33,16 @@ def draw_toasts(toasts: Sequence[Toast], width: int) -> list[Row]:
     return drawn
 
 
-def share_status_row(status: Sequence[Row], toast_rows: list[Row], width: int) -> list[Row]:
-    """Put a single row of toasts to the right of the status. Longer toasts replace the status."""
-    left = width - width_of(toast_rows[0])
-    if len(toast_rows) > 1 or not status or left <= _STATUS_WIDTH_MIN:
-        return toast_rows
-    spans = list(clip(status[0], left - 1))
-    pad(spans, left)
-    return [(*spans, *toast_rows[0])]
+def measure_status_room(toast_rows: Sequence[Row], head: Row, width: int) -> int:
+    """Return the width that the toasts leave for the status beside them, or 0 if they need the whole row."""
+    if len(toast_rows) != 1:
+        return 0
+    room = width - width_of(toast_rows[0]) - 1
+    return room if room >= (width_of(head) or _STATUS_WIDTH_MIN) else 0
+
+
+def share_status_row(status: Sequence[Row], toast_row: Row, room: int) -> Row:
+    """Put a toast to the right of the status, which gets `room` cells."""
+    spans = list(clip(status[0], room)) if status else []
+    pad(spans, room + 1)
+    return (*spans, *toast_row)

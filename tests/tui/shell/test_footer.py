@@ -146,6 +146,20 @@ def test_the_status_never_wraps(width: int) -> None:
     assert len(text(status_rows(healthy(), ui, width)[0])) <= width
 
 
+@pytest.mark.parametrize("width", [40, 60, 80, 100, 120])
+def test_the_status_shortens_or_omits_a_part_instead_of_cutting_it_off(width: int) -> None:
+    ui = ui_state(
+        marked_nodes=("n1", "n2"),
+        armed=False,
+        filter="election timeout",
+        status=StatusText("restart n1: n1 is running, so there is nothing to restart", "restart n1: rejected"),
+        undo_description=StatusText("partition n1,n2 | n3,n4,n5 (restore connectivity)", "partition n1,n2 | n3,n4,n5"),
+    )
+    written = text(status_rows(healthy(), ui, width)[0])
+    assert written.startswith(" target n1 n2 (2 marked)")
+    assert "…" not in written
+
+
 def test_caret_highlights_its_character() -> None:
     (row,) = prompt_rows(Prompt(":", ":", "cut n1", caret_index=4), 40, 1)
     assert [part for part, style in row if style == "prompt+caret"] == ["n"]

@@ -32,7 +32,18 @@ async def test_presentation_mode_shows_one_pane_framed_narration_and_recent_keys
         await pilot.press("down", "i", "H")
         await painted(pilot)
         assert session.submitted == ["isolate n2", "heal"]
-        assert text_of(app, "status").split() == ["keys", "↓", "Down", "i", "Isolate", "H", "Heal", "all"]
+        assert text_of(app, "status").split() == [
+            "target",
+            "n2",
+            "keys",
+            "↓",
+            "Down",
+            "i",
+            "Isolate",
+            "H",
+            "Heal",
+            "all",
+        ]
         await pilot.press("up", "B")
         await painted(pilot)
         assert shown(app).splitlines()[1:-2] == at_work.splitlines()[1:-2]

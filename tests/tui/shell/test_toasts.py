@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.tui.running_app import dashboard, painted
+from cluster.telemetry.events import CommandDone
+from tests.tui.running_app import dashboard, painted, toasts
 from tui.terminal.snapshot import render_text
 
 pytestmark = pytest.mark.exhaustive
@@ -41,6 +42,41 @@ async def test_toast_over_the_help_is_in_the_last_row():
         app.show_toast("copied 3 lines")
         await painted(pilot)
         assert "copied 3 lines" in render_text(app).splitlines()[-1]
+
+
+async def test_long_toast_leaves_the_target_visible():
+    async with dashboard(size=(80, 24)) as (app, _, pilot):
+        app.show_toast("word " * 15)
+        await painted(pilot)
+        status, toast, _ = render_text(app).splitlines()[-3:]
+        assert (status.split(), toast.split()) == (["target", "n1"], ["word"] * 15)
+
+
+async def test_undo_hint_is_not_shown_over_the_help():
+    async with dashboard(size=(80, 24)) as (app, session, pilot):
+        await pilot.press("x", "x")
+        session.emit(CommandDone(0, "me", 1, "crash n1", True, "", fault=1))
+        await painted(pilot)
+        assert "u to undo" in render_text(app)
+        await pilot.press("question_mark")
+        await painted(pilot)
+        assert toasts(app) == []
+        session.emit(CommandDone(0, "me", 2, "crash n1", True, "", fault=2))
+        await painted(pilot)
+        assert toasts(app) == []
+
+
+@pytest.mark.parametrize("key", ["question_mark", "O"])
+async def test_toast_leaves_the_keys_of_an_overlay_visible(key):
+    async with dashboard(size=(80, 24)) as (app, _, pilot):
+        await pilot.press(key)
+        await painted(pilot)
+        border = next(line for line in render_text(app).splitlines() if "╯" in line)
+        app.show_toast("word " * 20)
+        await painted(pilot)
+        new_border = next(line for line in render_text(app).splitlines() if "╯" in line)
+        assert new_border.partition("esc")[2] == border.partition("esc")[2] != ""
+        assert render_text(app).split().count("word") == 20
 
 
 async def test_toast_expires(monkeypatch):

@@ -19,11 +19,13 @@ from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.panes.why import WHY_PANE
 from tui.modes.debugger.state import DebuggerState, Picture
 from tui.modes.debugger.view import Branch, DebugView
+from tui.modes.lab.panes.status import abbreviate_names
+from tui.modes.lab.state import LabState
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.shell.screen import WIDE_SIZE, ModeScreen
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, wrap_to_rows
+from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 BOTTOM_PANES_HEIGHT = 10  # height of the MESSAGE and WHY panes below the diagram
 BOTTOM_PANES_HEIGHT_LARGE = 16  # on a large terminal, and while command output is shown
@@ -194,4 +196,15 @@ class DebuggerScreen(ModeScreen):
         return super().bar_rows(name, view, ui, width, height)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
-        return self._painter.rows("debugger_status", view, ui, width, 1)
+        head = self.status_head(view, ui)
+        rows = self._painter.rows("debugger_status", view, ui, width - width_of(head), 1)
+        return [head + (rows[0] if rows else ())]
+
+    def status_head(self, view: View, ui: UiState) -> Row:
+        """Name the marked nodes, which the partition key strikes in the timeline tab too."""
+        assert isinstance(view, DebugView)
+        marked = ui.mode_state(LabState).marked_nodes
+        if ui.observer or not (marked and ui.mode_state(DebuggerState).is_timeline_tab):
+            return ()
+        names = [view.branch.trace.protocols.name_servers(node) for node in marked]
+        return (" p partitions ", "dim"), (abbreviate_names(names), "cursor"), ("  ", "")

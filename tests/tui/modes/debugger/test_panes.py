@@ -209,6 +209,7 @@ def test_status_line_prefers_branch_command_to_search() -> None:
     assert "search RequestVote from n4" in wide
     assert "search" not in narrow
     assert narrow.endswith("b: drop m906")
+    assert lines(MODES.load_renderer("debugger_status")(run.view, ui, 40, 1))[0].endswith("b: drop m906")
 
 
 def test_overflowing_output_lines_are_counted() -> None:

@@ -4,44 +4,51 @@ from __future__ import annotations
 
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
-from tui.state import Row, Span, UiState
+from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the status line. If it is too long, omit the search pattern unless one of its matches is selected."""
+    """Render the status line. If it is too long, omit whole parts, and the current branch's change last."""
+    message, position = _render_message(view, ui)
+    search = _render_search(ui)
+    match = search if selection.debugger_state(ui).match_text else ()  # the pattern, if one of its matches is selected
+    names = _render_branch_names(view)
+    change: Row = ((f"  {view.current_name}: {view.branch.fork_command}", "text"),) if view.branch.fork_command else ()
+    variants = (
+        message + position + search + names + change,
+        message + position + match + names + change,
+        message + position + match + change,
+        message + match + change,
+        match + change,
+        change or match,
+    )
+    row = next((variant for variant in variants if width_of(variant) <= width), variants[-1])
+    return fit([row or [("", "")]], width, height, ascii=ui.ascii)
+
+
+def _render_message(view: DebugView, ui: UiState) -> tuple[Row, Row]:
+    """Return the selected message, and its position among the messages of its row."""
     row = selection.selected_row(view, ui)
     number = selection.selected_message(view, ui)
-    message_record = view.branch.trace.find_message(number)
-    spans: list[Span] = []
-    if row is not None and message_record is not None:
-        sent = message_record.sent
-        position = (
-            f" ({row.messages.index(number) + 1} of {len(row.messages)}, ← → to select)"
-            if len(row.messages) > 1
-            else ""
-        )
-        spans += [(" message ", "dim"), (f"m{number} {sent.sender} → {sent.receiver}", "text"), (position, "dim")]
-    search = list[Span]()
-    branch_spans = list[Span]()
-    match_position = selection.debugger_state(ui).match_text
-    if ui.filter:
-        search = [
-            ("   search ", "dim"),
-            (ui.filter, "accent"),
-            (f" {match_position}" if match_position else "", "text"),
-        ]
-    if len(view.branches) > 1:
-        branch_spans = [
-            ("   branches ", "dim"),
-            *(
-                (f"{branch.name} ", "marked" if branch.name == view.current_name else "text")
-                for branch in view.branches
-            ),
-        ]
-        branch_spans += (
-            [(f"  {view.current_name}: {view.branch.fork_command}", "text")] if view.branch.fork_command else []
-        )
-    if not match_position and width_of([*spans, *search, *branch_spans]) > width:
-        search = []
-    return fit([[*spans, *search, *branch_spans] or [("", "")]], width, height, ascii=ui.ascii)
+    record = view.branch.trace.find_message(number)
+    if row is None or record is None:
+        return (), ()
+    message: Row = ((" message ", "dim"), (f"m{number} {record.sent.sender} → {record.sent.receiver}", "text"))
+    if len(row.messages) < 2:
+        return message, ()
+    return message, ((f" ({row.messages.index(number) + 1} of {len(row.messages)}, ← → to select)", "dim"),)
+
+
+def _render_search(ui: UiState) -> Row:
+    if not ui.filter:
+        return ()
+    position = selection.debugger_state(ui).match_text
+    return ("   search ", "dim"), (ui.filter, "accent"), (f" {position}" if position else "", "text")
+
+
+def _render_branch_names(view: DebugView) -> Row:
+    if len(view.branches) < 2:
+        return ()
+    names = ((f"{branch.name} ", "marked" if branch.name == view.current_name else "text") for branch in view.branches)
+    return ("   branches ", "dim"), *names

@@ -7,7 +7,7 @@ from typing import ClassVar
 from textual.app import ComposeResult
 
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.panes.status import status_rows
+from tui.modes.lab.panes.status import render_target, status_rows
 from tui.shell.mode import View
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
@@ -39,6 +39,10 @@ class LabScreen(ModeScreen):
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, ClusterView)
         return status_rows(view, ui, width)
+
+    def status_head(self, view: View, ui: UiState) -> Row:
+        assert isinstance(view, ClusterView)
+        return render_target(view, ui)
 
 
 class OnePaneScreen(LabScreen):

@@ -20,7 +20,6 @@ from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.screens.live import EVENT_PANES, PICTURE_PANE
-from tui.modes.lab.state import LabState
 from tui.modes.own.panes import requests
 from tui.modes.own.preceding import list_explainable_lines, render_preceding
 from tui.modes.own.screens.live import UserNodeLiveScreen
@@ -30,7 +29,6 @@ from tui.shell.mode import View
 from tui.shell.overlays import Overlay
 from tui.shell.painter import Painter, Pane
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clip
 from tui.widgets.themes import ThemeStyles
 
 _SUSPICION_PANE = Pane("phi", "SUSPICION  rows: observers")
@@ -53,11 +51,9 @@ class _ServerNamesScreen(LabScreen):
         return super().repaint(with_server_names(view), ui, position)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
-        """Render the status row with server names."""
         assert isinstance(view, ClusterView)
         # Roles are only sampled, so the duration of a leader change would be misleading.
-        rows = super().status(replace(view, leader_terms=()), ui, width)
-        return [clip(tuple((name_servers(view, text), style) for text, style in row), width) for row in rows]
+        return super().status(replace(view, leader_terms=()), ui, width)
 
 
 class ServersLiveScreen(UserNodeLiveScreen, _ServerNamesScreen):
@@ -126,18 +122,7 @@ class ServersFaultsScreen(FaultsScreen, _ServerNamesScreen):
 
 
 class ServerInspectorScreen(InspectorScreen):
-    _view: ClusterView | None = None
-
-    def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
-        """Render the details, and remember `view` for the heading."""
-        assert isinstance(view, ClusterView)
-        self._view = view
-        return super().render_rows(view, ui, width)
-
-    def render_header(self, ui: UiState) -> Row:
-        """Render the heading, which names the server."""
-        name = self._view.name_of(ui.mode_state(LabState).selected_node) if self._view else ""
-        return ((f"INSPECTOR  {name}", "title"), ("   ← → other servers", "dim"))
+    ITEMS = "servers"
 
 
 class PrecedingScreen(Overlay):
