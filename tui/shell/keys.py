@@ -212,7 +212,7 @@ ACTIONS = (
         key_label="esc",
         group="tool",
         label="Back",
-        description="Close the prompt, exit zoom, or clear the filter or marks.",
+        description="Close the prompt, exit zoom, or clear the filter or marks. Otherwise, go to the home screen.",
     ),
     Action(
         name="quit",

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.causes.debug_commands import command_name
-from cluster.causes.diagram_rows import FOLD, is_violation_row
+from cluster.causes.diagram_rows import FOLD, DiagramRow, is_violation_row
 from cluster.causes.gossip.claims import RumourCoverage
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands, lab_keys
@@ -68,6 +68,7 @@ class DebuggerController(Controller):
         # During `explain` or `visit`: the target and the UI state to return to.
         self._before_explanation: tuple[DebugTarget | None, UiState] | None = None
         self._on_return: Callable[[], None] | None = None  # set during `visit`
+        self._opened_folds: set[int] = set()  # the first step of each fold that the user has expanded with enter
         self._navigator = navigator = self.navigator_class(store)
         self._search = navigator.search
         self._line = CommandLine(
@@ -127,6 +128,7 @@ class DebuggerController(Controller):
     def attach(self, target: DebugTarget) -> None:
         """Show `target`. The timeline tab calls this when it is first opened."""
         self._attached = target
+        self._opened_folds.clear()
         target.on_change = partial(self._on_view_changed, target)
         self._store.set_mode_view(target.view)
 
@@ -336,13 +338,22 @@ class DebuggerController(Controller):
             self._focus_pane(DIAGRAM_PANE)
         elif compared_branches(self._view, self._store.ui) is not None:
             self._toggle_comparison()
-        elif (fold := self._navigator.find_enclosing_fold()) is not None:
+        elif (fold := self._find_fold_to_close()) is not None:
+            self._opened_folds.discard(fold.step)
             self._navigator.collapse_fold(fold)
         elif self._store.ui.filter:
             self._store.dispatch(r.FilterChanged(""))
         elif not self._return_to_origin():
             return self._state.is_timeline_tab and self._lab_controller.handle_escape()
         return True
+
+    def _find_fold_to_close(self) -> DiagramRow | None:
+        """Return the expanded fold around the selection. Going back to the lab precedes one that a jump expanded."""
+        fold = self._navigator.find_enclosing_fold()
+        leads_to_lab = self._state.is_timeline_tab or self._on_return is not None
+        if fold is not None and leads_to_lab and fold.step not in self._opened_folds:
+            return None
+        return fold
 
     def _open_selection(self) -> None:
         """Handle enter: jump to the selected WHY entry, expand a collapsed row, or zoom the MESSAGE pane."""
@@ -355,6 +366,7 @@ class DebuggerController(Controller):
                 self._focus_pane(DIAGRAM_PANE)
                 self._navigator.go_to_reason(reason)
         elif row is not None and row.kind == FOLD:
+            self._opened_folds.add(row.step)
             self._navigator.expand_fold(row)
         elif not ui.zoom:
             self._focus_pane(MESSAGE_PANE)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from tui.modes.debugger import picture_keys
 from tui.modes.debugger.state import DebuggerState, RunSource
 from tui.shell.action import Action
@@ -283,4 +285,12 @@ def unavailable_actions(ui: UiState) -> tuple[str, ...]:
 def footer(ui: UiState) -> Footer:
     if ui.mode_state(DebuggerState).shown_picture is not None:
         return Footer(picture_keys.FOOTER_PRIORITIES, unavailable_actions(ui), labels=picture_keys.FOOTER_LABELS)
-    return Footer(_FOOTER_PRIORITIES, unavailable_actions(ui))
+    return Footer(add_back_key(_FOOTER_PRIORITIES, ui), unavailable_actions(ui))
+
+
+def add_back_key(groups: Sequence[Mapping[str, int]], ui: UiState) -> Sequence[Mapping[str, int]]:
+    """In the timeline tab, list `esc`, which leads back to the lab."""
+    if not ui.mode_state(DebuggerState).is_timeline_tab:
+        return groups
+    *others, last = groups
+    return (*others, {"back": 3, **last})

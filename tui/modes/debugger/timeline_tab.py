@@ -42,7 +42,7 @@ READ_ONLY_CLIENT_WAIT_S = 1.0
 # How long a question about the present waits for a new trace to include the failure detectors' states.
 DETECTOR_STATES_WAIT_S = 3.0
 TRACING_STARTED_NOTICE = (
-    "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
+    "Message tracing started. The lab is still running. Press p to partition, f to freeze, or esc to go back."
 )
 BEFORE_TIMELINE_NOTICE = (
     "Some causes are older than this timeline. To explain an earlier event, select it in the event log and press W."

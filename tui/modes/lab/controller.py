@@ -28,11 +28,13 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.outline import PlaybackProgress
 from cluster.telemetry.roster import build_roster
+from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command
 from tui.modes.lab.fault_menus import MENUS, menu_choices
 from tui.modes.lab.key_commands import command_of_key, find_unusable_actions
+from tui.modes.lab.missed_shift import SHIFTED_KEYS, describe_key_result
 from tui.modes.lab.overview import list_rumours
 from tui.modes.lab.panes.detector.pair import selected_pair
 from tui.modes.lab.panes.detector.window import keep_episode_reports
@@ -60,8 +62,9 @@ from tui.shell.action import NO_DANGER, TAB_GROUP, Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
 from tui.shell.keys import rejection_message
 from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PausePrompt
+from tui.shell.store import CommandResponse
 from tui.shell.verbs import find_verb
-from tui.state import PreviewLine, Prompt, UiState, hints
+from tui.state import HOME_SCREEN, PreviewLine, Prompt, UiState, hints
 from tui.widgets.drawing.spans import text_of
 
 if TYPE_CHECKING:
@@ -86,6 +89,7 @@ class LabController(Controller):
         store = context.store
         dashboard = context.dashboard
         self._last_command = ""  # the command that `.` repeats
+        self._last_key = ("", "")  # the command and the action name of the latest key, until its response
         self._pause_prompt = PausePrompt(store, "pause", self.validate_and_send)
         self._command_line = CommandLine(
             store,
@@ -212,9 +216,19 @@ class LabController(Controller):
             case "arm":
                 self._toggle_keyboard_lock()
             case _ if command := command_of_key(action, view, ui):
+                self._last_key = (name_servers(view, command), action.name)
                 self.validate_and_send(command)
             case "apply-advice":
                 self._dashboard.show_toast("nothing to apply: no pause needs a more tolerant setting", bad=True)
+
+    def describe_response(self, response: CommandResponse) -> str:
+        """Explain the effect of `w` or `i`, in case the user meant `W` or `I`."""
+        command, action_name = self._last_key
+        if command != response.command or action_name not in SHIFTED_KEYS:
+            return ""
+        self._last_key = ("", "")
+        shifted = self._context.modes.for_key(SHIFTED_KEYS[action_name], self._store.ui)
+        return describe_key_result(action_name, response, shifted)
 
     def _toggle_keyboard_lock(self) -> None:
         """Disable or re-enable the keys that inject faults."""
@@ -316,20 +330,30 @@ class LabController(Controller):
         self._store.dispatch(CursorMoved(by, nodes))
 
     def handle_escape(self) -> bool:
-        """Clear the marks, or else return to the cluster picture or the newest fault. Return whether it did."""
+        """Clear the marks, or else go up one level: to the newest fault, the first pane or the home screen."""
         ui = self._store.ui
-        # Escape first exits zoom and clears the filter. The shell handles both.
         if ui.zoom or ui.filter:
-            return False
+            return False  # the shell first exits zoom and clears the filter
         if self._state.marked_nodes:
             self._store.dispatch(r.StateChanged(replace(self._state, marked_nodes=())))
-        elif ui.screen == "live" and ui.pane != 1 and ui.follow and not ui.scroll:
-            self._store.set_ui_fields(pane=1)
-        elif is_timeline_focused(ui) and self._state.selected_fault_id:
+        elif not ui.follow:
+            return False  # the shell returns to the newest event
+        elif self._is_older_fault_selected():
             self._select_fault(0)
+        elif ui.pane != 1:
+            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=1))
+        elif ui.screen != HOME_SCREEN:
+            self._select_fault(0)
+            self.show_screen(HOME_SCREEN)
         else:
             return False
         return True
+
+    def _is_older_fault_selected(self) -> bool:
+        ui = self._store.ui
+        view = self._store.view
+        default_id = selected_fault_id(view, ui.with_mode_fields(LabState, selected_fault_id=0))
+        return is_timeline_focused(ui) and selected_fault_id(view, ui) != default_id
 
     def click(self, click: Click) -> None:
         """Select the fault, card, φ cell or node nearest to the click, and inspect the node after a double click."""

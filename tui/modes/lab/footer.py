@@ -5,8 +5,9 @@ from __future__ import annotations
 from tui.modes.lab.state import LabState
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer
-from tui.state import UiState
+from tui.state import HOME_SCREEN, UiState
 
+BACK_PRIORITY = 3  # the first key after the essential ones
 # The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {
@@ -33,6 +34,7 @@ _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
         "detector": 7,
         "command": 4,
         "filter": 9,
+        "back": BACK_PRIORITY,
         **FOOTER_TAIL_PRIORITIES,
         "menu": 2,  # a new user starts here
     },
@@ -45,7 +47,7 @@ _DETECTOR_FOOTER_GROUPS = (
     {"tune": 1, "undo": 3, "heal-all": 2, "freeze": 4},
     {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
     {"next-observer": 6, "chart-span": 5, "why-suspected": 1, "reenact": 3},
-    {"command": 8, **FOOTER_TAIL_PRIORITIES},
+    {"command": 8, "back": BACK_PRIORITY, **FOOTER_TAIL_PRIORITIES},
 )
 
 
@@ -64,7 +66,21 @@ def build_footer(ui: UiState) -> Footer:
         always_separated=True,
         disabled=ui.mode_state(LabState).unusable_actions,
     )
-    return adapt_to_faults_screen(footer, ui)
+    return adapt_escape_key(adapt_to_faults_screen(footer, ui), ui)
+
+
+def adapt_escape_key(footer: Footer, ui: UiState) -> Footer:
+    """List `esc` with what it does now, and not on a home screen on which it does nothing."""
+    is_open = ui.zoom or ui.filter
+    if ui.mode_state(LabState).marked_nodes and not is_open:
+        return footer._replace(labels={**footer.labels, "back": ("Unmark",)})
+    if is_open or ui.screen != HOME_SCREEN or ui.pane != 1 or not ui.follow:
+        # Away from home, the way back matters more than the menu.
+        ranks = {"menu": BACK_PRIORITY + 1}
+        groups = [{name: max(rank, ranks.get(name, 0)) for name, rank in group.items()} for group in footer.groups]
+        return footer._replace(groups=groups)
+    groups = [{name: rank for name, rank in group.items() if name != "back"} for group in footer.groups]
+    return footer._replace(groups=groups)
 
 
 def adapt_to_faults_screen(footer: Footer, ui: UiState) -> Footer:

@@ -114,9 +114,7 @@ class UserNodeController(LabController):
 
     def handle_escape(self) -> bool:
         ui = self._store.ui
-        if ui.screen == "messages":
-            self.show_screen("live")
-        elif ui.screen == "gossip" and not ui.zoom and ui.mode_state(SpreadState).value is not None:
+        if ui.screen == "gossip" and not ui.zoom and ui.mode_state(SpreadState).value is not None:
             self._store.dispatch(r.StateChanged(SpreadState()))
         else:
             return super().handle_escape()

@@ -14,6 +14,7 @@ from cluster.commands.dialect import LabKind
 from cluster.telemetry.servers import ServerInfo
 from tui.modes.lab import keys as lab_keys
 from tui.modes.lab.fault_menus import menu_choices
+from tui.modes.lab.footer import BACK_PRIORITY, adapt_escape_key
 from tui.modes.own.state import ServerKeysState
 from tui.modes.picture import keys as picture_keys
 from tui.shell.action import TAB_GROUP, Action
@@ -92,6 +93,7 @@ _FOOTER_GROUPS = (
         "inspect": 7,
         "command": 3,
         "filter": 9,
+        "back": BACK_PRIORITY,
         **FOOTER_TAIL_PRIORITIES,
     },
 )
@@ -253,4 +255,5 @@ def list_hidden_actions(servers: Sequence[ServerInfo]) -> tuple[str, ...]:
 
 def footer(ui: UiState, kind: LabKind) -> Footer:
     hidden = ("mark", "command") if ui.mode == "REPLAY" else ui.mode_state(ServerKeysState).hidden_actions
-    return Footer(_SERVER_FOOTER_GROUPS if kind is LabKind.SERVERS else _FOOTER_GROUPS, hidden, always_separated=True)
+    groups = _SERVER_FOOTER_GROUPS if kind is LabKind.SERVERS else _FOOTER_GROUPS
+    return adapt_escape_key(Footer(groups, hidden, always_separated=True), ui)

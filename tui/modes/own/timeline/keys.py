@@ -175,4 +175,5 @@ def scopes(ui: UiState) -> frozenset[str]:
 def footer(ui: UiState) -> Footer:
     """Return the key hints for the bottom row: interception keys if they apply to the selection, else navigation."""
     can_intercept = ui.mode_state(InterceptionState).selects_waiting_message and not ui.observer
-    return Footer(_INTERCEPTION_FOOTER if can_intercept else _NAVIGATION_FOOTER)
+    groups = _INTERCEPTION_FOOTER if can_intercept else _NAVIGATION_FOOTER
+    return Footer(debugger_keys.add_back_key(groups, ui))
