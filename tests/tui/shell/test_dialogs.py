@@ -179,7 +179,7 @@ async def test_help_keeps_the_selection_in_view_and_treats_letters_as_search_tex
 
 
 async def test_first_run_hint_is_shown_until_the_first_command(tmp_path: Path) -> None:
-    hint = "New here? p then enter partitions the network. ? shows all keys."
+    hint = "New here? p then enter partitions the network. ? shows the keys."
     for seen in (True, False):
         config = load_config({}, {}, None, tmp_path)
         session = FakeSession()

@@ -28,7 +28,7 @@ _GETTING_STARTED: Row = (
     ("enter", "key"),
     (" partitions the network. ", "text"),
 )
-_HELP_HINT: Row = (("?", "key"), (" shows all keys.", "text"))
+_HELP_HINT: Row = (("?", "key"), (" shows the keys.", "text"))
 
 
 def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
