@@ -55,14 +55,7 @@ async def test_escape_closes_a_fold_only_if_the_user_opened_it():
         def state():
             return selection.debugger_state(lab.app.store.ui)
 
-        fold = next(row for row in lab.debug_view.branch.rows if row.folded_rows)
-        debugger = lab.app.context.current
-        debugger.select_step(fold.folded_rows[-1].step)
-        assert fold.step in state().expanded_folds
-        await press(lab.pilot, "escape")
-        assert lab.app.store.ui.screen == "live"
-
-        await press(lab.pilot, "4", "home")
+        await press(lab.pilot, "home")
         while not selection.selected_row(lab.debug_view, lab.app.store.ui).folded_rows:
             await press(lab.pilot, "down")
         before = state().expanded_folds
@@ -70,6 +63,13 @@ async def test_escape_closes_a_fold_only_if_the_user_opened_it():
         assert state().expanded_folds != before
         await press(lab.pilot, "escape")
         assert (lab.app.store.ui.screen, state().expanded_folds) == ("timeline", before)
+
+        fold = next(row for row in lab.debug_view.branch.rows if row.folded_rows)
+        debugger = lab.app.context.current
+        debugger.select_step(fold.folded_rows[-1].step)
+        assert fold.step in state().expanded_folds
+        await press(lab.pilot, "escape")
+        assert lab.app.store.ui.screen == "live"
 
 
 @pytest.mark.parametrize(
