@@ -140,7 +140,7 @@ def _key_list_width(width: int) -> int:
 def _entry_rows(entry: Entry, width: int, *, is_selected: bool) -> list[Row]:
     key, label, text = ("key", "title", "") if entry.allowed else ("disabled",) * 3
     keys = f"{entry.keys} ".ljust(KEY_WIDTH)
-    lead: Row = (("▸", "cursor") if is_selected else (" ", ""), (keys, key))
+    lead: Row = (("▸", "selected") if is_selected else (" ", ""), (keys, key))
     if entry.label:
         padding = " " * (KEY_WIDTH + LABEL_WIDTH - len(keys + entry.label))
         lead = (*lead, (entry.label, f"{label}+cursor" if is_selected else label), (padding, ""))

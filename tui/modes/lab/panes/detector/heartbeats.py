@@ -10,7 +10,7 @@ from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample, peer_samples
 from cluster.telemetry.outages import process_outages
 from cluster.telemetry.view import ClusterView, SuspicionCause
-from tui.modes.lab.panes.detector.names import is_under_cursor, render_name
+from tui.modes.lab.panes.detector.names import find_cursor, render_name
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.plot import TimeAxis
 from tui.modes.lab.panes.detector.reading import (
@@ -67,16 +67,17 @@ def _choose_peers(view: ClusterView, ui: UiState, pair: NodePair, peers: Sequenc
 
     def rank(peer: NodeId) -> tuple[bool, ...]:
         is_running = view.nodes[peer].process == "up"
-        return peer != pair.peer, not is_under_cursor(ui, peer), peer not in suspects, is_running
+        cursor = find_cursor(ui, peer)
+        return peer != pair.peer, not cursor.has_pointer, peer not in suspects, not cursor.is_marked, is_running
 
     chosen = sorted_by_number(sorted(peers, key=rank)[:room])
     return sorted(chosen, key=lambda peer: peer not in suspects)
 
 
 def _render_row_name(ui: UiState, peer: NodeId, *, is_explained: bool) -> Row:
-    name, style = render_name(ui, peer, "title" if is_explained else "text")
-    indent = " " if name == peer else ""  # where the other names have their pointer or mark
-    return (indent, ""), (name, style), (" " * (_NAME_WIDTH - len(indent + name)), "")
+    cursor = find_cursor(ui, peer)
+    style = cursor.style_name("title" if is_explained else "text")
+    return cursor.margin, (peer, style), (" " * (_NAME_WIDTH - 1 - len(peer)), "")
 
 
 def _render_title(ui: UiState, observer: NodeId, span_s: int, width: int) -> Row:

@@ -32,8 +32,8 @@ def read_learning(lab, ui=AUTO):
     return " ".join(" ".join(lines(learning.rows(lab.view, ui, 78, 16))).split())
 
 
-def list_cursor_texts(rows):
-    return [text for row in rows for text, style in row if style == "cursor"]
+def read_cursor(rows):
+    return "".join(text for row in rows for text, style in row if style == "cursor")
 
 
 def read_limit_ms(screen):
@@ -208,7 +208,7 @@ def test_only_the_selected_node_looks_like_the_cursor(pane, selected):
     lab.run("pause n3 10s", 2)
     rows = pane.rows(lab.view, ui_state(screen="detector", selected_node=selected), 78, 16)
     is_named = pane is picture or selected != "n2"  # the chart names only its pair
-    assert list_cursor_texts(rows) == ([f"▸{selected}"] if is_named else [])
+    assert read_cursor(rows) == (f"▸{selected}" if is_named else "")
 
 
 def test_history_shows_the_limit_grow_and_shrink():
