@@ -143,7 +143,7 @@ def _entry_rows(entry: Entry, width: int, *, is_selected: bool) -> list[Row]:
     lead: Row = (("▸", "selected") if is_selected else (" ", ""), (keys, key))
     if entry.label:
         padding = " " * (KEY_WIDTH + LABEL_WIDTH - len(keys + entry.label))
-        lead = (*lead, (entry.label, f"{label}+cursor" if is_selected else label), (padding, ""))
+        lead = (*lead, (entry.label, f"{label}+selected" if is_selected else label), (padding, ""))
     first, *others = wrap_to_rows(entry.text, width, text, " " * width_of(lead), lines_max=_LINES_PER_ENTRY_MAX)
     return [clip((*lead, first[1]), width), *others]
 
