@@ -59,6 +59,35 @@ EXPECTATIONS = (
 )
 
 
+@dataclass(frozen=True)
+class Shape:
+    """The choices for a run's faults and their times. With `rumor_times_ms`, the run also starts a rumor."""
+
+    fault_counts: tuple[int, ...] = (1, 2, 2, 3, 3)
+    forms: tuple = FAULT_FORMS
+    durations_ms: tuple[int, ...] = DURATIONS_MS
+    start_gaps_ms: tuple[int, ...] = START_GAPS_MS
+    settle_us: int = SETTLE_US
+    rumor_times_ms: tuple[int, ...] = ()
+
+
+SHORT = Shape()
+# The default detector needs about 1.2 s of silence, so these faults cause suspicions, and overlap while those last.
+LONG = Shape(
+    fault_counts=(1, 2, 2, 2, 3, 3, 3),
+    forms=(
+        *FAULT_FORMS,
+        ("pause {}", ("n1", "n1", "n2", "n3")),  # by name, so that two faults often meet on one node or pair
+        ("{} {}", ("crash", "isolate", "isolate"), ("n1", "n2", "n3")),
+        ("loss {} {}", ("n1", "n2", "all"), ("70%", "90%")),
+    ),
+    durations_ms=(250, 1_000, 2_000, 3_000, 3_000, 4_500, 4_500),
+    start_gaps_ms=(0, 150, 400, 900, 1_600, 2_200),
+    settle_us=2_500 * MS,
+    rumor_times_ms=(500, 1_100, 2_000, 3_000),
+)
+
+
 @dataclass
 class GeneratedRun:
     """A run, simulated and traced up to `end_us`. `faults` has the start of each fault, by its number."""
@@ -94,11 +123,11 @@ class GeneratedRun:
         return tuple(lines)
 
 
-def generate_run(seed):
+def generate_run(seed, shape=SHORT):
     """Return the run of a seed. Sample again if a fault is rejected, as `crash leader` is while there is no leader."""
     rng = random.Random(seed)
     while True:
-        setup, fault_count, end_us = _sample_setup(seed, rng)
+        setup, fault_count, end_us = _sample_setup(seed, rng, shape)
         branch = Branch("a", setup)
         branch.step_at(end_us)
         faults = {}
@@ -109,17 +138,20 @@ def generate_run(seed):
             return GeneratedRun(branch, faults, end_us)
 
 
-def _sample_setup(seed, rng):
-    fault_count = rng.choice((1, 2, 2, 3, 3))
+def _sample_setup(seed, rng, shape):
+    fault_count = rng.choice(shape.fault_counts)
     lines = []
     at_ms = end_ms = FIRST_FAULT_MS
     for _ in range(fault_count):
-        template, *blanks = rng.choice(FAULT_FORMS)
-        duration_ms = rng.choice(DURATIONS_MS)
+        template, *blanks = rng.choice(shape.forms)
+        duration_ms = rng.choice(shape.durations_ms)
         lines.append((at_ms, f"{template.format(*map(rng.choice, blanks))} for {duration_ms}ms"))
         end_ms = max(end_ms, at_ms + duration_ms)
-        at_ms += rng.choice(START_GAPS_MS)
-    lines.append((rng.choice(lines)[0] + 10, f"expect {rng.choice(EXPECTATIONS)}"))
+        at_ms += rng.choice(shape.start_gaps_ms)
+    if shape.rumor_times_ms:  # and no expectation, whose failure would take over every screen
+        lines.append((rng.choice(shape.rumor_times_ms), f"rumor from {rng.choice(('n1', 'n2', 'n3'))} deploy"))
+    else:
+        lines.append((rng.choice(lines)[0] + 10, f"expect {rng.choice(EXPECTATIONS)}"))
     lines.sort(key=lambda line: line[0])
     setup = Setup(
         seed=seed,
@@ -135,7 +167,7 @@ def _sample_setup(seed, rng):
         script=(*(f"at {at_ms}ms {command}" for at_ms, command in lines), "at 60s expect writes within 1s"),
     )
     first_election_us = SECOND // 4  # roughly; a script's times count from it
-    return setup, fault_count, first_election_us + end_ms * MS + SETTLE_US
+    return setup, fault_count, first_election_us + end_ms * MS + shape.settle_us
 
 
 def _record(setup, end_us):

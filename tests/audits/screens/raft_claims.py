@@ -1,0 +1,411 @@
+"""Judges statements about processes, faults, leaders, quorums and logs.
+
+Each function takes the `Sample` and the values in the statement. It returns None if the run cannot decide.
+"""
+
+from cluster.core.types import MS, SECOND
+from tests.audits.screens.sample import REPORT_INTERVAL_US
+
+# A steady client writes every 50 ms, and the screens allow a second for a commit before they call it stalled.
+STALL_US = SECOND
+# The words for a node's state.
+ROLES = {"pre-candidate": "precandidate", "pre-cand.": "precandidate", "stale leader": "stale", "leader?": "stale"}
+FAULT_KINDS = {"latency": "slow", "partition": "cut", "isolated": "isolate"}  # the others are shown as they are named
+DISK_MODES = {"hang": "hang", "hangs": "hang", "fail": "fail", "fails": "fail", "slow": "slow", "adds": "slow"}
+
+
+def _commits_between(sample, node, start_us, end_us):
+    history = sample.history
+    return history.at(end_us).nodes[node].commit > history.at(start_us).nodes[node].commit
+
+
+def _is_stalled(sample, node):
+    """Return whether the leader has had entries to commit for long enough to notice, and has committed none."""
+    start_us = sample.at_us - STALL_US - 2 * REPORT_INTERVAL_US  # a report at each end
+    states = [moment.nodes[node] for moment in sample.history.between(start_us, sample.at_us)]
+    is_waiting = all(state.role == "leader" and state.last_index > state.commit for state in states)
+    return is_waiting and states[0].commit == states[-1].commit
+
+
+# ---- processes and faults
+
+
+def are_in_state(sample, nodes, state):
+    return all(sample.now.nodes[node].process == state for node in nodes)
+
+
+def has_state(sample, node, state, term=None):
+    state = ROLES.get(state.lower(), state.lower())
+    real = sample.now.nodes[node]
+    if term is not None and term not in {each.term for each in sample.reported(node)}:
+        return False
+    if state in ("down", "paused") or real.process != "up":
+        return real.process == state
+    if state == "starting":
+        return sample.has_just_started(node)
+    sample.tell(("leads", node), state == "leader")
+    if state in ("leader", "stale"):
+        return any(
+            each.nodes[node].role == "leader" and (each.leader == node) == (state == "leader") for each in sample.recent
+        )
+    return state in {each.role for each in sample.reported(node)}
+
+
+def has_been_stopped(sample, node, state, time):
+    is_stopped = lambda moment: moment.nodes[node].process == state  # noqa: E731
+    since_us = 0
+    for moment in reversed(sample.history.between(0, sample.at_us)):
+        if not is_stopped(moment):
+            break
+        since_us = moment.at_us
+    return is_stopped(sample.now) and time.matches(sample.at_us - since_us)
+
+
+def count_faults(sample, number=0):
+    return len(sample.active_faults) == number
+
+
+def is_fault_active(sample, verb, node=None, time=None, number=None):
+    """Judge that a fault of a kind is active, and if given, that it strikes the node and has this time left."""
+    faults = [fault for fault in sample.active_faults if fault.kind == FAULT_KINDS.get(verb, verb)]
+    faults = [fault for fault in faults if number in (None, fault.number)]
+    faults = [fault for fault in faults if node is None or node in fault.targets]
+    return any(time is None or time.matches(fault.until_us - sample.at_us) for fault in faults)
+
+
+def is_numbered_fault_active(sample, number):
+    return sample.history.faults[number] in sample.active_faults
+
+
+def has_pause_left(sample, node, time):
+    return is_fault_active(sample, "pause", node, time)
+
+
+def can_heal(sample):
+    return bool(sample.active_faults)
+
+
+def can_restart(sample, nodes):
+    return are_in_state(sample, nodes, "down")
+
+
+def is_healthy(sample):
+    return not sample.active_faults and len(sample.now.running) == len(sample.now.nodes)
+
+
+def has_disk_fault(sample, node, state):
+    return sample.now.disks.get(node) == DISK_MODES[state]
+
+
+def count_disk_faults(sample, number, state):
+    modes = {"hang": ("hang", "fail"), "fail": ("fail",), "slow": ("slow", "hang", "fail")}[DISK_MODES[state]]
+    faulty = {node for node, mode in sample.now.disks.items() if mode in modes}
+    stuck = {node for node in sample.now.running if max(_list_write_waits_us(sample, node)) >= STALL_US - MS}
+    return len(faulty | stuck) >= number
+
+
+def _list_write_waits_us(sample, node):
+    times_us = sample.report_times_us(node)
+    writes = [write for write in sample.history.writes[node] if write.ended_us >= times_us[-1]]
+    for at_us in times_us:
+        yield max((at_us - write.began_us for write in writes if write.began_us <= at_us <= write.ended_us), default=0)
+
+
+def has_pending_write(sample, time, node=None):
+    node = node or sample.source.pair[0]
+    return any(map(time.matches, _list_write_waits_us(sample, node)))
+
+
+def has_stalled_disk(sample, node):
+    return max(_list_write_waits_us(sample, node)) > 2 * REPORT_INTERVAL_US
+
+
+def is_host_slow(sample):
+    return False  # a simulated host never is
+
+
+def is_split(sample):
+    names = list(sample.now.nodes)
+    return any(sample.now.is_unreachable(names[0], name) for name in names)
+
+
+def count_dead_links(sample, number):
+    return len(set(map(frozenset, sample.now.dead_links))) == number
+
+
+def is_link_dead(sample, node, peer):
+    return (node, peer) in sample.now.dead_links
+
+
+def has_cut_link(sample, node):
+    return any(node in link for link in sample.now.cut)
+
+
+# ---- leaders
+
+
+def leads(sample, node, term=None):
+    sample.tell("leader", node)
+    return any(moment.leader == node and term in (None, moment.nodes[node].term) for moment in sample.recent)
+
+
+def leads_and_runs(sample, node, term):
+    sample.tell(("leads", node), True)
+    return leads(sample, node, term) and node in sample.now.running
+
+
+def leads_but_is_paused(sample, node, term):
+    return leads(sample, node, term) and are_in_state(sample, [node], "paused")
+
+
+def has_no_leader(sample):
+    return any(moment.leader not in moment.running for moment in sample.recent)
+
+
+def is_stale(sample, node, term=None):
+    return has_state(sample, node, "stale", term)
+
+
+def has_no_leader_in_reach(sample, node):
+    if sample.now.leader not in sample.now.reached_by(node) or has_no_leader(sample):
+        return True
+    return any(state.role != "follower" for state in sample.reported(node))
+
+
+def had_term(sample, node, term, time=None):
+    """Judge that a node led a term, for this long until it stepped down, crashed or was succeeded."""
+
+    def is_newest_leader(moment):
+        return (moment.nodes[node].role, moment.nodes[node].term) == ("leader", term)
+
+    elections_us = [
+        at_us for at_us, _, _, new in sample.history.role_changes if new.role == "leader" and new.term > term
+    ]
+    length_us = sample.history.measure_us(0, min([sample.at_us, *elections_us]), is_newest_leader)
+    return length_us > 0 and (time is None or time.matches(length_us))
+
+
+def followed_gap(sample, term, time):
+    """Judge for how long the term's predecessor had stepped down or crashed, or the cluster had run, by its election."""
+    changes = [each for each in sample.history.role_changes if each[0] <= sample.at_us]
+    (elected_us,) = (at_us for at_us, _, _, new in changes if (new.role, new.term) == ("leader", term))
+    ends = [(old.term, at_us) for at_us, _, old, _ in changes if old.role == "leader" and old.term < term]
+    return time.matches(elected_us - max(ends, default=(0, 0))[1])
+
+
+def follows(sample, term, node=None):
+    return (term, node) in {(state.term, state.leader) for state in sample.reported(sample.source.pair[0])}
+
+
+def count_terms(sample, number):
+    changes = sample.history.role_changes
+    return sum(at_us <= sample.at_us and new.role == "leader" for at_us, _, _, new in changes) == number
+
+
+def count_elections_without_fault(sample, number):
+    """Every election after the first follows a fault in these runs. Allow for a slow one."""
+    starts_us = [at_us for at_us, _, _, new in sample.history.role_changes if new.role == "candidate"]
+    faults = sample.faults
+    calm_us = [at for at in starts_us if not any(each.began_us <= at < each.ended_us + SECOND for each in faults)]
+    return sum(faults[0].began_us < at_us <= sample.at_us for at_us in calm_us) >= number
+
+
+def will_step_down(sample, node):
+    # Twice the longest timeout, on the leader's clock.
+    within_us = 2 * sample.history.policy.raft.storage_stall_us / min(1, sample.now.drifts.get(node, 1))
+    return sample.foresees(within_us, lambda moment: moment.nodes[node].role != "leader")
+
+
+def will_start_election(sample):
+    within_us = 2 * sample.history.policy.raft.election_max_us / min([1, *sample.now.drifts.values()])
+    return sample.foresees(
+        within_us, lambda moment: any(moment.nodes[name].role != "follower" for name in moment.running)
+    )
+
+
+def cannot_elect(sample, nodes=None):
+    """Votes that were already on their way may still elect a leader, so count only later candidates."""
+    elected = [
+        name
+        for at_us, name, _, new in sample.history.role_changes
+        if new.role == "leader" and sample.at_us + 2 * REPORT_INTERVAL_US < at_us < sample.unchanged_until_us
+    ]
+    return not set(elected) & set(nodes or sample.now.nodes)
+
+
+# ---- quorums
+
+
+def can_commit(sample, node=None):
+    sample.tell("some leader can commit", True)
+    leader = node or sample.now.leader
+    return sample.now.can_commit(leader) and not _is_stalled(sample, leader)
+
+
+def cannot_commit(sample, node=None):
+    """A leader that could commit, as far as faults tell, must have made no progress for a report interval."""
+    leader = sample.now.leader
+    if node not in (None, leader):
+        return True
+    sample.tell("some leader can commit", False)
+    if not all(moment.can_commit(leader) for moment in sample.recent):
+        return True
+    return not _commits_between(
+        sample, leader, sample.at_us - 2 * REPORT_INTERVAL_US, sample.at_us - REPORT_INTERVAL_US
+    )
+
+
+def has_not_committed(sample, time):
+    leader = sample.now.leader
+    return not _commits_between(sample, leader, sample.at_us - time.us, sample.at_us - REPORT_INTERVAL_US)
+
+
+def reaches(sample, node, found, total=None):
+    return len(sample.now.reached_by(node)) == found and total in (None, len(sample.now.nodes))
+
+
+def reaches_exactly(sample, nodes):
+    return sample.now.reached_by(sample.source.pair[0]) == set(nodes)
+
+
+def count_running(sample, found, total):
+    return (found, total) == (len(sample.now.running), len(sample.now.nodes))
+
+
+def count_connected(sample, found, total):
+    return (found, total) == (sample.now.largest_group(sample.now.running), len(sample.now.nodes))
+
+
+def _count_usable(sample, nodes):
+    """Return the range of the number of voters that can write. A disk that is far behind may or may not count."""
+    now = sample.now
+    writable = now.writable & set(nodes)
+    slow = {node for node in writable if max(_list_write_waits_us(sample, node)) > STALL_US // 2}
+    counts = []
+    for among in (writable - slow, writable):
+        has_leader = now.leader in now.running and now.leader in nodes
+        counts.append(len(now.reached_by(now.leader, among)) if has_leader else now.largest_group(among))
+    return range(counts[0], counts[1] + 1)
+
+
+def count_writable(sample, found, total):
+    return found in _count_usable(sample, sample.now.nodes) and total == len(sample.now.nodes)
+
+
+def is_majority(sample, number):
+    return number == sample.now.majority
+
+
+def tolerates(sample, number=0):
+    return number + sample.now.majority in _count_usable(sample, sample.now.nodes)
+
+
+def needs_more(sample, number):
+    return number == sample.now.majority - len(sample.now.running)
+
+
+def has_no_quorum(sample):
+    return sample.now.largest_group(sample.now.running) < sample.now.majority
+
+
+def has_status(sample, status, found, total, nodes=None):
+    """Judge the status of a side. Without `nodes`, some side must have it."""
+    now = sample.now
+    if total != len(now.nodes):
+        return False
+    if nodes is None:
+        sides = [nodes for fact, nodes in sample.facts.items() if fact == ("side", status, found)]
+        return bool(sides)  # the cluster picture's headings are read first, and judged
+    sample.tell(("side", status, found), True)
+    running = now.running & set(nodes)
+    connected = now.largest_group(running)
+    has_leader = now.leader in running
+    if status == "NO QUORUM":
+        return found == connected < now.majority
+    if status == "QUORUM":
+        return has_leader and can_commit(sample) and found in _count_usable(sample, nodes)
+    if status == "NO LEADER":
+        return connected >= now.majority and not has_leader and found in _count_usable(sample, nodes)
+    is_counted = found in _count_usable(sample, nodes) or found == len(now.reached_by(now.leader))
+    return has_leader and cannot_commit(sample) and is_counted
+
+
+def has_no_responses(sample, node):
+    return cannot_commit(sample, node)
+
+
+def had_quorum_contact(sample, time, node=None):
+    """A commit is a contact, and no contact is older than the leader."""
+    node = node or sample.source.pair[0]
+    oldest_us = sample.report_times_us(node)[-1]
+    return not _commits_between(sample, node, sample.at_us - time.us + 10 * MS, oldest_us) and time.us <= sample.at_us
+
+
+# ---- logs
+
+
+def _list_log_states(sample):
+    return [state for node in sample.now.nodes for state in sample.reported(node)]
+
+
+def has_commit(sample, node, number):
+    """A leader's commit index may come from a follower's newer report."""
+    commits = [state.commit for state in sample.reported(node)]
+    return min(commits) <= number <= max(commits)
+
+
+def has_matched(sample, node, number):
+    """The leader knows no more than the follower has ever had."""
+    return number <= max(moment.nodes[node].last_index for moment in sample.history.between(0, sample.at_us))
+
+
+def has_log(sample, last, number):
+    states = sample.reported(sample.source.pair[0])
+    return (last, number) in {(state.last_index, state.commit) for state in states}
+
+
+def is_committed_up_to(sample, number):
+    oldest = max(
+        min(state.commit for state in sample.reported(node)) for node in sample.now.running or sample.now.nodes
+    )
+    newest = max(node.commit for moment in sample.history.between(0, sample.at_us) for node in moment.nodes.values())
+    return number <= newest and (number >= oldest or any(map(sample.has_just_started, sample.now.nodes)))
+
+
+def _lag_range(sample, node):
+    """Return the least and the greatest lag that the reports allow, by the node's log, disk or commit index."""
+    commits = [state.commit for state in _list_log_states(sample)]
+    floor = max(min(state.commit for state in sample.reported(name)) for name in sample.now.nodes)
+    states = sample.reported(node)
+    least_held = min(min(state.commit, state.durable_index) for state in states)
+    return floor - max(state.last_index for state in states), max(commits) - least_held
+
+
+def lag(sample, nodes, number):
+    return all(least <= number <= most for least, most in (_lag_range(sample, node) for node in nodes))
+
+
+def lags(sample, node, number):
+    return lag(sample, [node], number)
+
+
+def is_in_sync(sample, node):
+    in_flight = 10  # half a second of writes
+    return _lag_range(sample, node)[0] <= in_flight
+
+
+def is_held_by(sample, index, found, total):
+    """Count the voters whose logs reach the index."""
+    lengths = [[state.last_index for state in sample.reported(node)] for node in sample.now.nodes]
+    certain = sum(min(each) >= index for each in lengths)
+    possible = sum(max(each) >= index for each in lengths)
+    return certain <= found <= possible and total == len(lengths)
+
+
+def are_writes_durable(sample, number):
+    commit = max(node.commit for node in sample.now.nodes.values())
+    return sum(node.last_index >= commit for node in sample.now.nodes.values()) >= number
+
+
+def count_pending(sample, number):
+    return number in {state.last_index - state.commit for state in sample.reported(sample.now.leader)}

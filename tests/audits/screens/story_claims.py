@@ -1,0 +1,161 @@
+"""Judges the effects that the EVENTS pane and the faults screen list under an action, and the faults' harm.
+
+Each function takes the `Sample` and the values in the statement. It returns None if the run cannot decide.
+"""
+
+import re
+from itertools import pairwise
+
+from cluster.core.types import MS, SECOND
+from tests.audits.screens.raft_claims import FAULT_KINDS
+from tests.audits.screens.sample import REPORT_INTERVAL_US
+
+# The faults screen is redrawn with each measurement of the clients: twice a second, at the next report.
+_REDRAW_US = SECOND // 2 + REPORT_INTERVAL_US
+_HEADING = re.compile(r"^00:(\d\d) ", re.MULTILINE)
+_PAIRS = re.compile(r"φ ((?:n\d ?)+) suspects? ((?:n\d ?)+)")
+
+
+def _list_action_times_us(sample):
+    """Return the times of the actions in the second that the heading above the statement gives."""
+    headings = _HEADING.findall(sample.source.text, 0, sample.match.end())
+    times_us = [0, *sample.history.fault_changes_us, *(each.at_us for each in sample.history.receipts[:1])]
+    return [at_us for at_us in times_us if headings and at_us // SECOND == int(headings[-1])]
+
+
+def _follows_action(sample, time, times_us):
+    return any(time.matches(at_us - action_us) for action_us in _list_action_times_us(sample) for at_us in times_us)
+
+
+def began_in_second(sample, number, verb):
+    return any(each.kind == FAULT_KINDS.get(verb, verb) and each.began_us // SECOND == number for each in sample.faults)
+
+
+def ended_in_second(sample, number):
+    return any(fault.ended_us // SECOND == number for fault in sample.faults if fault.ended_us <= sample.at_us)
+
+
+def was_elected(sample, time, node, term):
+    changes = sample.history.role_changes
+    return _follows_action(
+        sample, time, [at for at, name, _, new in changes if (name, new.role, new.term) == (node, "leader", term)]
+    )
+
+
+def stepped_down(sample, time, node):
+    changes = sample.history.role_changes
+    return _follows_action(sample, time, [at for at, name, old, _ in changes if (name, old.role) == (node, "leader")])
+
+
+def changed_opinions(sample, time, nodes, verb, peers):
+    """Every observer changed its opinion of every peer since the action, and one of them at this time."""
+    since_us = min(_list_action_times_us(sample), default=0)
+    verdicts = [each for each in sample.verdicts if each.at_us >= since_us and each.is_suspected == (verb == "suspect")]
+    verdicts = [each for each in verdicts if each.observer in nodes and each.peer in peers]
+    if len({(each.observer, each.peer) for each in verdicts}) < len(nodes) * len(peers):
+        return False
+    return _follows_action(sample, time, [each.at_us for each in verdicts])
+
+
+def lost_quorum(sample, time, node=None):
+    def is_lost(moment):
+        found = len(moment.reached_by(node)) if node else moment.largest_group(moment.writable)
+        return found < moment.majority
+
+    return _follows_action(
+        sample, time, [each.at_us for each in sample.history.between(0, sample.at_us) if is_lost(each)]
+    )
+
+
+def regained_quorum(sample, time):
+    moments = sample.history.between(0, sample.at_us)
+    has_quorum = [(each.at_us, each.largest_group(each.writable) >= each.majority) for each in moments]
+    return _follows_action(sample, time, [at_us for (_, had), (at_us, has) in pairwise(has_quorum) if has and not had])
+
+
+def committed_again(sample, time):
+    """Commits are learned from reports, so one must have happened in the report interval before this time."""
+    commits_us = _list_commit_times_us(sample)
+    late_us = [at_us + delay_us for at_us in commits_us for delay_us in range(0, REPORT_INTERVAL_US + 1, 4 * MS)]
+    return _follows_action(sample, time, late_us)
+
+
+def rumor_arrived(sample, time, nodes=None):
+    """The nodes, or else all, have received the rumor, and one of them at this time."""
+    nodes = set(nodes or sample.now.nodes)
+    receipts = [each for each in sample.history.receipts if each.node in nodes and each.at_us <= sample.at_us]
+    has_reached_all = {each.node for each in receipts} == nodes
+    return has_reached_all and _follows_action(sample, time, [each.at_us for each in receipts])
+
+
+def _list_single_fault_suspicions(sample):
+    """Return the suspicions that began during the only fault so far, or None if they may have several causes."""
+    if len(sample.faults) != 1:
+        return None
+    (fault,) = sample.faults
+    return [each for each in sample.verdicts if each.is_suspected and each.at_us >= fault.began_us]
+
+
+def shows_first_suspicion(sample, time):
+    """Judge the first suspicion that is listed. A fault's effects must not seem to begin later than they did."""
+    if "suspect" in sample.source.text[: sample.match.start()].partition("\n00:")[2]:
+        return True  # not the first
+    suspicions = _list_single_fault_suspicions(sample)
+    if not suspicions or suspicions[0].at_us > sample.faults[0].ended_us:
+        return None
+    first_us = suspicions[0].at_us - sample.faults[0].began_us
+    return time.us <= first_us + SECOND // 2  # a line stands for a group of suspicions, and has the time of one
+
+
+def count_other_suspicions(sample, number):
+    suspicions = _list_single_fault_suspicions(sample)
+    if suspicions is None or sample.faults[0].ended_us <= sample.at_us:
+        return None
+    listed = sum(len(nodes.split()) * len(peers.split()) for nodes, peers in _PAIRS.findall(sample.source.text))
+    return listed + number == len(suspicions)
+
+
+def _list_redraw_times_us(sample):
+    return range(sample.at_us - _REDRAW_US, sample.at_us + 1, MS)
+
+
+def has_lasted(sample, number, time):
+    fault = sample.history.faults[number]
+    ages_us = [at_us - fault.began_us for at_us in _list_redraw_times_us(sample)]
+    return fault in sample.active_faults and any(map(time.matches, ages_us))
+
+
+def has_time_left(sample, number, time):
+    fault = sample.history.faults[number]
+    return any(time.matches(fault.until_us - at_us) for at_us in _list_redraw_times_us(sample))
+
+
+def lasted(sample, number, time):
+    fault = sample.history.faults[number]
+    return fault.ended_us <= sample.at_us and time.matches(fault.ended_us - fault.began_us)
+
+
+def _list_commit_times_us(sample):
+    times_us = []
+    highest = 0
+    for moment in sample.history.between(0, sample.at_us):
+        commit = max(node.commit for node in moment.nodes.values())
+        if commit > highest:
+            highest = commit
+            times_us.append(moment.at_us)
+    return times_us
+
+
+def _list_commit_gaps_us(sample):
+    return [end_us - start_us for start_us, end_us in pairwise([*_list_commit_times_us(sample), sample.at_us])]
+
+
+def had_outage(sample, time):
+    """Commits are sampled twice a second, so each outage may be measured that much too long, but not invented."""
+    gaps_us = [gap_us for gap_us in _list_commit_gaps_us(sample) if gap_us > SECOND // 3]
+    return time.us <= sum(gaps_us) + len(gaps_us) * SECOND // 2
+
+
+def had_no_outage(sample):
+    """The screen admits that it can miss a short outage. Two seconds are not short."""
+    return max(_list_commit_gaps_us(sample)) < 2 * SECOND

@@ -1,0 +1,289 @@
+"""Runs a generated run again, and keeps the simulator's own state beside the dashboard's view at sampled times.
+
+Nothing here reads the view or the code that builds it.
+"""
+
+import random
+from bisect import bisect_right
+from collections import defaultdict
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import pairwise, takewhile
+from typing import NamedTuple
+
+from cluster.core.detect.events import VerdictChanged
+from cluster.core.detect.phi import DETECTORS
+from cluster.core.gossip.ready import RumourReceived
+from cluster.core.raft.ready import Persisted
+from cluster.core.types import MS
+from cluster.sim.lab_reporter import LabReporter
+from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
+from cluster.telemetry.events import FaultBegan, FaultEnded, SupervisorTick
+from cluster.telemetry.field_changes import read_fields
+from cluster.telemetry.fold import fold
+from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
+from cluster.telemetry.input_kinds import START
+from cluster.telemetry.turns import FIELDS, ExternalEvent, Turn
+from cluster.telemetry.view import EMPTY
+
+NEVER_US = 1 << 62
+EVEN_SAMPLES = 12
+# Screens are most often wrong just after a fault has begun or ended, so each change gets one more sample this soon.
+AFTER_CHANGE_US = 400 * MS
+_WATCHED_FIELDS = {"role", "term", "leader", "commit", "last_index", "durable_index"}
+
+
+class Node(NamedTuple):
+    process: str  # "up", "paused" or "down"
+    role: str = ""
+    term: int = 0
+    commit: int = 0
+    last_index: int = 0
+    durable_index: int = 0
+    leader: str | None = None
+    suspects: frozenset = frozenset()
+    has_rumor: bool = False
+
+
+@dataclass
+class Fault:
+    number: int
+    kind: str
+    targets: tuple
+    began_us: int
+    until_us: int  # as planned; a crash ends a pause early
+    ended_us: int = NEVER_US
+
+
+@dataclass(frozen=True)
+class Moment:
+    """The cluster from `at_us` until the next moment.
+
+    `cut` has the partitioned links, and `dead_links` also those that lose every message. `disks` has the faulty ones.
+    """
+
+    at_us: int
+    nodes: dict
+    cut: frozenset
+    dead_links: frozenset
+    disks: dict
+    drifts: dict
+
+    @property
+    def majority(self):
+        return len(self.nodes) // 2 + 1
+
+    @cached_property
+    def running(self):
+        return {name for name, node in self.nodes.items() if node.process == "up"}
+
+    @cached_property
+    def writable(self):
+        return {name for name in self.running if self.disks.get(name) not in ("hang", "fail")}
+
+    @cached_property
+    def leader(self):
+        """The node, running or paused, that leads the highest term, unless a majority has left that term."""
+        leaders = [name for name, node in self.nodes.items() if node.role == "leader"]
+        leader = max(leaders, key=lambda name: self.nodes[name].term, default="")
+        ahead = [node for node in self.nodes.values() if leader and node.term > self.nodes[leader].term]
+        return leader if len(ahead) < self.majority else ""
+
+    def reached_by(self, name, among=None):
+        """Return the running nodes that can exchange messages with a node, including itself."""
+        nodes = self.running if among is None else among
+        return {peer for peer in nodes if not {(name, peer), (peer, name)} & self.dead_links}
+
+    def largest_group(self, among):
+        return max((len(self.reached_by(name, among)) for name in among), default=0)
+
+    def can_commit(self, name):
+        """Return whether the node leads, and reaches a majority that can write to disk."""
+        is_leading = name == self.leader and name in self.running
+        return is_leading and len(self.reached_by(name, self.writable)) >= self.majority
+
+    def is_unreachable(self, observer, peer):
+        """Return whether partitions leave no path for heartbeats. Gossip needs both directions, and running relays."""
+        reached = {observer}
+        relays = [observer]
+        while relays:
+            relay = relays.pop()
+            for other in self.nodes.keys() - reached:
+                if not {(relay, other), (other, relay)} & self.cut:
+                    reached.add(other)
+                    relays += [other] if other in self.running else []
+        return peer not in reached
+
+    def outages(self, observer, peer):
+        """Return what stops the peer's heartbeats: any of "down", "paused" and "unreachable"."""
+        found = {self.nodes[peer].process} - {"up"}
+        return found | {"unreachable"} if self.cut and self.is_unreachable(observer, peer) else found
+
+
+@dataclass
+class Write:
+    token: int
+    began_us: int
+    ended_us: int = NEVER_US
+
+
+class Verdict(NamedTuple):
+    at_us: int
+    observer: str
+    peer: str
+    is_suspected: bool
+
+
+class Receipt(NamedTuple):
+    at_us: int
+    node: str
+    sender: str
+
+
+class History:
+    """Everything that happened in a run, and in `views` the dashboard's view at each sampled time."""
+
+    def __init__(self, run):
+        self.moments = []
+        self.faults = {}
+        self.verdicts = []
+        self.receipts = []  # of the rumor, the origin's first
+        self.heartbeats_us = defaultdict(list)  # by (observer, peer)
+        self.limits_us = defaultdict(list)  # by (observer, peer): each time, and the silence that φ allowed from then
+        self.writes = defaultdict(list)  # to disk, by node
+        self.views = {}
+        self._view = EMPTY
+        self._has_changed = True
+        self._simulate(run)
+        self._times_us = [moment.at_us for moment in self.moments]
+
+    def at(self, at_us):
+        return self.moments[max(0, bisect_right(self._times_us, at_us) - 1)]
+
+    def between(self, start_us, end_us):
+        """Return the moments that were current at some time in the period."""
+        first = max(0, bisect_right(self._times_us, start_us) - 1)
+        return self.moments[first : bisect_right(self._times_us, end_us)]
+
+    def measure_us(self, start_us, end_us, holds):
+        """Return for how much of the period a condition on the moment held."""
+        moments = self.between(start_us, end_us)
+        ends_us = [*(moment.at_us for moment in moments[1:]), end_us]
+        periods = zip(moments, ends_us, strict=True)
+        return sum(until_us - max(start_us, moment.at_us) for moment, until_us in periods if holds(moment))
+
+    @cached_property
+    def fault_changes_us(self):
+        return sorted({at_us for fault in self.faults.values() for at_us in (fault.began_us, fault.ended_us)})
+
+    @cached_property
+    def role_changes(self):
+        """Each change of a node's role or term, as (time, name, node before, node after)."""
+        changes = []
+        for before, after in pairwise(self.moments):
+            for name, node in after.nodes.items():
+                old = before.nodes[name]
+                if (old.role, old.term) != (node.role, node.term):
+                    changes.append((after.at_us, name, old, node))
+        return changes
+
+    def _simulate(self, run):
+        stepped = SteppedRun(run.branch.setup, turn_recorder=TurnRecorder(self._record, LabReporter(self._fold)))
+        world = stepped.world
+        self.policy = world.policy
+        self.end_us = run.end_us
+        for sample_us in [*_choose_sample_times(run), run.end_us]:
+            while world.callback_queue[0][0] <= sample_us:
+                if self._has_changed:
+                    self._add_moment(world)
+                stepped.advance(1)
+            self._add_moment(world)
+            self._fold(SupervisorTick(sample_us, cpu_us=0))  # it moves the clock even if every node is down
+            self.views[sample_us] = self._view
+
+    def _fold(self, event):
+        self._view = fold(self._view, event)
+
+    def _record(self, record):
+        if isinstance(record, ExternalEvent):
+            self._has_changed = True
+            event = record.event
+            if isinstance(event, FaultBegan):
+                self.faults.setdefault(
+                    event.id, Fault(event.id, event.kind, event.targets, event.at_us, event.until_us)
+                )
+            elif isinstance(event, FaultEnded):
+                self.faults[event.id].ended_us = event.at_us
+        elif isinstance(record, Turn):
+            self._has_changed |= any(change.field in _WATCHED_FIELDS for change in record.changed)
+            self._record_writes(record)
+            for report in record.reports:
+                self._record_report(record, report)
+
+    def _record_writes(self, turn):
+        writes = self.writes[turn.node]
+        if turn.input_kind == START or isinstance(turn.input, Persisted):
+            for write in takewhile(lambda write: write.ended_us == NEVER_US, reversed(writes)):
+                if turn.input_kind == START or write.token <= turn.input.token:
+                    write.ended_us = turn.at_us
+        writes += [Write(token, turn.at_us) for token in turn.writes]
+
+    def _record_report(self, turn, report):
+        if isinstance(report, DetectorUpdate):
+            for peer in report.arrivals:
+                self.heartbeats_us[turn.node, peer].append(turn.at_us)
+            for each in report.subjects:
+                limit_us = each.silence_limits_us[DETECTORS.index(each.decider)]
+                self.limits_us[turn.node, each.subject].append((turn.at_us, limit_us))
+        elif isinstance(report, VerdictChanged):
+            self.verdicts.append(Verdict(turn.at_us, turn.node, report.subject, report.convicted))
+            self._has_changed = True
+        elif isinstance(report, RumourReceived):
+            self.receipts.append(Receipt(turn.at_us, turn.node, report.sender))
+            self._has_changed = True
+        elif isinstance(report, GossipUpdate) and report.endpoints:
+            self._has_changed = True
+
+    def _add_moment(self, world):
+        self._has_changed = False
+        faults = {(link.source.node, link.target.node): link.fault for link in world.links if link.fault}
+        plan = world.active_faults.plan()
+        moment = Moment(
+            at_us=world.now,
+            nodes={name: self._read_node(world, host) for name, host in world.hosts.items()},
+            cut=frozenset(link for link, fault in faults.items() if fault.cut),
+            dead_links=frozenset(link for link, fault in faults.items() if fault.cut or fault.loss >= 1),
+            disks={fault.node: fault.disk for fault in plan.nodes if fault.disk != "ok"},
+            drifts={fault.node: fault.drift for fault in plan.nodes if fault.drift != 1},
+        )
+        self.moments.append(moment)
+
+    def _read_node(self, world, host):
+        replica = host.replica
+        if replica is None:
+            last = self.moments[-1].nodes[host.node]
+            return last._replace(process="down", role="", suspects=frozenset(), has_rumor=False)
+        raft = replica.raft
+        return Node(
+            process="paused" if host.paused else "up",
+            role=replica.role.value,
+            term=raft.term,
+            commit=raft.commit,
+            last_index=raft.last_index,
+            durable_index=dict(zip(FIELDS, read_fields(replica), strict=True))["durable_index"],
+            leader=raft.leader,
+            suspects=frozenset(peer for peer in world.hosts if not replica.detector.alive(peer)),
+            has_rumor=bool(self.receipts) and "deploy" in replica.gossip.keys_of(self.receipts[0].node).values(),
+        )
+
+
+def _choose_sample_times(run):
+    rng = random.Random(run.branch.setup.seed)
+    faults = [record.event for record in run.faults.values()]
+    first_us = faults[0].at_us
+    step_us = (run.end_us - first_us) // EVEN_SAMPLES
+    times_us = [first_us + index * step_us + rng.randrange(step_us) for index in range(EVEN_SAMPLES)]
+    for fault in faults:
+        times_us += [at_us + rng.randrange(AFTER_CHANGE_US) for at_us in (fault.at_us, fault.until_us)]
+    return sorted(times_us)
