@@ -86,6 +86,13 @@ LONG = Shape(
     settle_us=2_500 * MS,
     rumor_times_ms=(500, 1_100, 2_000, 3_000),
 )
+# One lasting loss has more effects than a screen can list.
+LASTING_LOSS = Shape(
+    fault_counts=(1,),
+    forms=(("loss {} {}", ("n1", "n3", "all"), ("70%", "80%")),),
+    durations_ms=(14_000,),
+    rumor_times_ms=LONG.rumor_times_ms,
+)
 
 
 @dataclass

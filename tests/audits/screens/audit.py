@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import cache, lru_cache
 from typing import NamedTuple
 
-from tests.audits.runs import LONG, generate_run
+from tests.audits.runs import LASTING_LOSS, LONG, generate_run
 from tests.audits.screens.patterns import compile_pattern, convert_values
 from tests.audits.screens.reading import read_screens
 from tests.audits.screens.rules import GENERAL, TABLES_BY_PANE
@@ -103,10 +103,14 @@ def judge_history(seed, history, findings, read=read_screens):
         judge_sample(Sample(history, at_us), read(view, random.Random(at_us)), seed, findings)
 
 
+def choose_run(seed):
+    return generate_run(seed, LASTING_LOSS if seed % 10 == 9 else LONG)
+
+
 def audit(seeds):
     findings = Findings()
     for seed in seeds:
-        run = generate_run(seed, LONG)
+        run = choose_run(seed)
         findings.scripts[seed] = run.branch.setup.script
         judge_history(seed, History(run), findings)
     return findings

@@ -45,7 +45,7 @@ def trusts(sample, observer=None, peer=None):
 
 
 def all_suspect(sample, nodes, peers):
-    return all([suspects(sample, observer, peer) for observer in nodes for peer in peers])
+    return all(suspects(sample, observer, peer) for observer in nodes for peer in peers)
 
 
 def _count_suspecting(sample, peer):
@@ -78,7 +78,7 @@ def are_suspected_by_minority(sample, peers, observer=None):
 
 def has_no_suspects(sample):
     pairs = [(observer, peer) for observer in sample.now.running for peer in sample.now.nodes if peer != observer]
-    return all([trusts(sample, *pair) for pair in pairs])
+    return all(trusts(sample, *pair) for pair in pairs)
 
 
 def has_no_reports(sample):
@@ -146,7 +146,7 @@ def is_peer_in_state(sample, cause, observer=None, peer=None):
 def are_peers_in_state(sample, nodes, verb, peers, cause):
     judge_opinion = suspects if verb.startswith("suspect") else trusts
     pairs = [(observer, peer) for observer in nodes for peer in peers]
-    return all([judge_opinion(sample, *pair) and is_peer_in_state(sample, cause, *pair) for pair in pairs])
+    return all(judge_opinion(sample, *pair) and is_peer_in_state(sample, cause, *pair) for pair in pairs)
 
 
 def is_running_but_unreachable(sample, peer):
@@ -190,11 +190,8 @@ def was_suspected_in_pause(sample, peer, time):
 
 def is_pause_advice_sound(sample, peer):
     """Tolerating a pause helps only if some observer that suspected the peer during it could reach the peer."""
-    for each in sample.verdicts:
-        if each.peer == peer and each.is_suspected:
-            if "paused" in _explain_suspicion(sample, each.observer, peer, each.at_us):
-                return True
-    return False
+    suspicions = [each for each in sample.verdicts if each.peer == peer and each.is_suspected]
+    return any("paused" in _explain_suspicion(sample, each.observer, peer, each.at_us) for each in suspicions)
 
 
 # ---- silences

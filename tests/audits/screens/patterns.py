@@ -8,6 +8,7 @@ import re
 from typing import NamedTuple
 
 from cluster.core.types import MS, SECOND
+from tests.audits.screens.gossip_claims import OUTAGES
 
 _UNITS_US = {"µs": 1, "ms": MS, "s": SECOND}
 
@@ -44,10 +45,7 @@ _BLANKS = {
     "status": (r"QUORUM|NO QUORUM|NO LEADER|NO WRITES", str),
     "verb": (r"crash|pause|isolated?|partition|latency|loss|throttle|dup|reorder|disk|skew|drift", str),
     "state": (r"(?i:stale leader|stale|leader\??|follower|pre-cand(?:\.|idate)|candidate|paused|down|starting)", str),
-    "cause": (
-        r"crashed|down|only paused|paused(?: \(alive\))?|partitioned|unreachable|cut off|false(?: alarm)?|but reachable",
-        str,
-    ),
+    "cause": ("|".join(map(re.escape, sorted(OUTAGES, key=len, reverse=True))), str),
 }
 
 

@@ -52,13 +52,12 @@ def has_state(sample, node, state, term=None):
 
 
 def has_been_stopped(sample, node, state, time):
-    is_stopped = lambda moment: moment.nodes[node].process == state  # noqa: E731
     since_us = 0
     for moment in reversed(sample.history.between(0, sample.at_us)):
-        if not is_stopped(moment):
+        if moment.nodes[node].process != state:
             break
         since_us = moment.at_us
-    return is_stopped(sample.now) and time.matches(sample.at_us - since_us)
+    return are_in_state(sample, [node], state) and time.matches(sample.at_us - since_us)
 
 
 def count_faults(sample, number=0):
@@ -186,7 +185,7 @@ def had_term(sample, node, term, time=None):
 
 
 def followed_gap(sample, term, time):
-    """Judge for how long the term's predecessor had stepped down or crashed, or the cluster had run, by its election."""
+    """Judge the time from the end of the previous leader, or from the start, to the term's election."""
     changes = [each for each in sample.history.role_changes if each[0] <= sample.at_us]
     (elected_us,) = (at_us for at_us, _, _, new in changes if (new.role, new.term) == ("leader", term))
     ends = [(old.term, at_us) for at_us, _, old, _ in changes if old.role == "leader" and old.term < term]

@@ -27,7 +27,7 @@ NARRATOR = {
     r"Leader {node} .*It steps down after one election timeout without a quorum": raft.will_step_down,
     r"Leader {node} has a (?:stalled|slow) disk": raft.has_stalled_disk,
     r"Leader {node} has a stalled disk.*it will step down": raft.will_step_down,
-    r"This machine|the host": raft.is_host_slow,
+    r"[Tt]his machine": raft.is_host_slow,
     r"Writes are stalled under leader {node}": raft.cannot_commit,
     r"{number} writes? pending, none lost": raft.count_pending,
     r"{node} is a stale leader from term {term}": raft.is_stale,
@@ -36,7 +36,7 @@ NARRATOR = {
     r"Quorum lost": raft.has_no_quorum,
     r"{found} of {total} voters (?:are )?running": raft.count_running,
     r"the largest connected group has {found} of {total} voters": raft.count_connected,
-    r"(?:only )?{found} of {total} voters can write(?: their vote)?(?: to disk)?(?: and reach a candidate)?": raft.count_writable,
+    r"(?:only )?{found} of {total} voters can write[a-z ]*": raft.count_writable,
     r"{number} needed": raft.is_majority,
     r"Writes cannot commit until {number} more voters? recovers?": raft.needs_more,
     r"one more failure stops all writes|the cluster tolerates {number} more failures?": raft.tolerates,
@@ -52,7 +52,8 @@ NARRATOR = {
     r"{peer} was suspected in a [^:]* tolerates it": gossip.is_pause_advice_sound,
     r"H to heal": raft.can_heal,
     r"r to restart {nodes}": raft.can_restart,
-    r"Press|\w (?:for details|for the chart|to apply|to start a rumor)|which peers cannot distinguish from a crash": GENERAL,
+    r"Press|\w (?:for details|for the chart|to apply|to start a rumor)": GENERAL,
+    r"which peers cannot distinguish from a crash|A leader steps down only if[^.]*": GENERAL,
     r"(?<=s\. )(?:Raft |The node|Messages queue|Writes wait|Receivers must)[^.]*": GENERAL,
 }
 # The reasons why a side cannot write, and why a follower lags.
@@ -61,9 +62,9 @@ REASONS = {
     r"no majority responds to {node}": raft.has_no_responses,
     r"nothing committed for {time}": raft.has_not_committed,
     r"{node}\b(?:(?!n\d).)*? (?P<state>paused|down) for {time}": raft.has_been_stopped,
-    r"{node}\b(?:(?!n\d).)*? disk (?P<state>hangs|fails|slow|adds)(?: {_time} of latency)?": raft.has_disk_fault,
+    r"{node}\b(?:(?!n\d).)*?(?<! \d) disk (?P<state>hangs|fails|slow|adds)(?: .* latency)?": raft.has_disk_fault,
     r"{node}\b(?:(?!n\d).)*? (?:disk has had a write pending for|disk stuck) {time}": raft.has_pending_write,
-    r"(?:partitioned|cannot (?:send to|receive from) n\d|link n\d→n\d [^(]*?) \((?:partition )?#{number}\)": raft.is_numbered_fault_active,
+    r"(?:partitioned|cannot \w+|link)[^(\n]*\((?:partition )?#{number}\)": raft.is_numbered_fault_active,
 }
 # Both the EVENTS pane and the faults screen list effects under an action.
 EFFECTS = {
@@ -126,6 +127,7 @@ SUSPICION_TABLE = {
     r"^{observer} (?P<verb>cleared|suspected) {peer}(?:: {_cause},)? {time} ago": gossip.changed_opinion,
     r"^{observer} will suspect {peer} (?:in {_time}|shortly)": gossip.will_suspect,
     r"^{observer} suspects {peer}: {_cause}, detected in {time}": gossip.was_detected_in,
+    r"^{observer} may suspect {peer} (?:in {_time}|shortly)": gossip.trusts,
     r"^threshold .*": GENERAL,
 }
 INSPECTOR = {
@@ -171,6 +173,7 @@ GOSSIP = {
     r"{nodes} waits? for a paused node that has it": gossip.wait_for_paused_holder,
     r"{nodes} (?:ha(?:s|ve) not received it yet|not yet|no source)": gossip.lack_rumor,
     r"The rumor is (?:gone|lost)[^.]*": gossip.is_rumor_gone,
+    r"The rumor is withdrawn[^.]*": gossip.is_rumor_withdrawn,
     r"No rumor yet": gossip.has_no_rumor_started,
     r"◉ {node}(?: {time})?": gossip.received,
     r"○ {nodes} cut off": gossip.are_cut_off,

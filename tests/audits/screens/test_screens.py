@@ -8,8 +8,7 @@ from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.view import FaultView
-from tests.audits.runs import LONG, generate_run
-from tests.audits.screens.audit import DISAGREEMENT, Findings, audit, format_report, judge_history
+from tests.audits.screens.audit import DISAGREEMENT, Findings, audit, choose_run, format_report, judge_history
 from tests.audits.screens.reading import PANES, read_screens
 from tests.audits.screens.truth import History
 
@@ -72,7 +71,7 @@ def findings():
     """Judge the real screens and the planted errors together, because they share each run's history."""
     found = defaultdict(Findings)
     for seed in QUICK_SEEDS:
-        run = generate_run(seed, LONG)
+        run = choose_run(seed)
         history = History(run)
         found["real"].scripts[seed] = run.branch.setup.script
         judge_history(seed, history, found["real"])
