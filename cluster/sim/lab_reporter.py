@@ -21,6 +21,7 @@ from cluster.telemetry.node_state import build_node_state
 from cluster.telemetry.report_interval import report_interval_us
 
 if TYPE_CHECKING:
+    from cluster.sim.host import Host
     from cluster.sim.world import World
 
 
@@ -30,6 +31,7 @@ class LabReporter:
     def __init__(self, on_event: Callable[[Event], None]) -> None:
         self._on_event = on_event
         self._unreported_updates: dict[NodeId, list[DetectorUpdate]] = {}
+        self._write_times_us: dict[NodeId, dict[int, Micros]] = {}  # when each recent disk write began, by its token
         self._report_due_us: Micros = 0
 
     def forward(self, event: Event | HistoryLine) -> None:
@@ -41,6 +43,17 @@ class LabReporter:
 
     def record_heartbeats(self, node: NodeId, update: DetectorUpdate) -> None:
         self._unreported_updates.setdefault(node, []).append(update)
+
+    def record_write(self, node: NodeId, token: int, now: Micros) -> None:
+        self._write_times_us.setdefault(node, {})[token] = now
+
+    def _measure_disk_wait_us(self, host: Host, now: Micros) -> Micros:
+        """Return the age of the oldest pending write as a live node measures it: unaffected by clock faults."""
+        raft = host.replica.raft if host.replica is not None else None
+        times_us = self._write_times_us.get(host.node, {})
+        tokens = (write.token for write in raft.state.storage.writes) if raft is not None else ()
+        pending_us = self._write_times_us[host.node] = {token: times_us.get(token, now) for token in tokens}
+        return 0 if host.disk.idle else max(1, now - min(pending_us.values(), default=now))
 
     def report_states_if_due(self, world: World) -> None:
         if world.now < self._report_due_us:
@@ -55,5 +68,6 @@ class LabReporter:
                 log.record(update.arrivals, update.now_us)
             now = host.node_time_us()
             heartbeats = log.take_report(host.replica.detector.inspect_all(now), now)
-            metrics = replace(host.metrics(now), heartbeats=heartbeats)
+            disk_busy_us = self._measure_disk_wait_us(host, world.now)
+            metrics = replace(host.metrics(now), heartbeats=heartbeats, disk_busy_us=disk_busy_us)
             self._on_event(build_node_state(host.replica, metrics, now, world.now))

@@ -49,7 +49,7 @@ class TurnRecorder:
 
     Attributes:
         step_times_us: The simulation time of each step, indexed by step number.
-        lab_reporter: Receives the heartbeats from here, and the run's events from `RunChecker`.
+        lab_reporter: Receives the heartbeats and disk writes from here, and the run's events from `RunChecker`.
     """
 
     def __init__(self, on_record: Callable[[TraceRecord], None], lab_reporter: LabReporter | None = None) -> None:
@@ -187,9 +187,14 @@ class TurnRecorder:
         self._effects = effects
         tracer = self._hosts[self._host.node].gossip_tracer
         self._gossip_reports = tracer.trace_turn(self._input, effects, self._now + self._ahead_us)
+        if self.lab_reporter is None:
+            return
         for report in self._gossip_reports:
-            if self.lab_reporter is not None and isinstance(report, DetectorUpdate):
+            if isinstance(report, DetectorUpdate):
                 self.lab_reporter.record_heartbeats(self._host.node, report)
+        for effect in effects:
+            if type(effect) is Persist:
+                self.lab_reporter.record_write(self._host.node, effect.token, self._now)
 
     def record_input_queued(self, host: Host) -> None:
         """Record that the input of the current step is queued, because `host` is paused."""
