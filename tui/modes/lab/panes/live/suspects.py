@@ -30,6 +30,7 @@ def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         row for row in (_describe_suspects(view, width), _describe_next_suspect(view, ui, width)) if row
     ] or [((" no suspicion is reported" if view.servers else " no node is suspected", "dim"),)]
     recent = [verdict for verdict in view.verdicts[-4:] if verdict.subject not in view.forgotten]
+    recent = [verdict for verdict in recent if not _awaits_report(view, verdict)]
     lines.extend(clip(_describe_verdict(view, verdict, width), width) for verdict in reversed(recent))
     return lines
 
@@ -37,9 +38,9 @@ def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
 def _describe_suspects(view: ClusterView, width: int) -> Row:
     """Name the most widely suspected nodes and their observers, as in `n1 suspected by n2 n3`."""
     observers_by_subject: dict[NodeId, list[NodeId]] = {}
-    for observer, subjects in _suspects_by_observer(view).items():
-        for subject in subjects:
-            observers_by_subject.setdefault(subject, []).append(observer)
+    for state in current_reports(view):
+        for subject in convicted_peers(state):
+            observers_by_subject.setdefault(subject, []).append(state.node)
     if not observers_by_subject:
         return ()
     max_count = max(map(len, observers_by_subject.values()))
@@ -53,16 +54,13 @@ def _describe_suspects(view: ClusterView, width: int) -> Row:
     return ((next((form for form in forms if len(form) <= width), forms[-1]), "warn"),)
 
 
-def _suspects_by_observer(view: ClusterView) -> dict[NodeId, list[NodeId]]:
-    """Map each running node to the peers it suspects, from its last reported state and its later verdicts."""
-    report_by_node = {state.node: state for state in current_reports(view)}
-    suspects = {observer: list(convicted_peers(state)) for observer, state in report_by_node.items()}
-    for verdict in view.verdicts:
-        if verdict.observer not in report_by_node or verdict.at_us < report_by_node[verdict.observer].at_us:
-            continue
-        others = [subject for subject in suspects[verdict.observer] if subject != verdict.subject]
-        suspects[verdict.observer] = [*others, verdict.subject] if verdict.is_suspected else others
-    return suspects
+def _awaits_report(view: ClusterView, verdict: ClassifiedSuspicion) -> bool:
+    """Return whether a verdict contradicts its observer's older report, which the matrix and other screens show."""
+    observer = view.nodes.get(verdict.observer)
+    if view.has_user_nodes or observer is None or observer.process != "up" or observer.state is None:
+        return False
+    is_reported = (verdict.subject in convicted_peers(observer.state)) == verdict.is_suspected
+    return observer.state.at_us <= verdict.at_us and not is_reported
 
 
 def _names_or_count(view: ClusterView, nodes: list[NodeId], names_max: int) -> str:
@@ -75,12 +73,9 @@ def _names_or_count(view: ClusterView, nodes: list[NodeId], names_max: int) -> s
 def _describe_next_suspect(view: ClusterView, ui: UiState, width: int) -> Row:
     """Name the next node to be suspected if it stays silent."""
     soonest: tuple[int, int, NodeId, NodeId] | None = None
-    suspects = _suspects_by_observer(view)
     for state in current_reports(view):
         age = report_age_us(view, state)
         for belief in peers_near_conviction(state):
-            if belief.node in suspects[state.node]:
-                continue
             candidate = (max(0, belief.countdown_us - age), belief.phi_tenths, state.node, belief.node)
             soonest = min(soonest, candidate) if soonest is not None else candidate
     if soonest is None:
@@ -88,7 +83,7 @@ def _describe_next_suspect(view: ClusterView, ui: UiState, width: int) -> Row:
     remaining_us, tenths, observer, subject = soonest
     phi = f"{'phi' if ui.ascii else 'φ'} {format_phi(tenths)}"
     when = f"in {duration(remaining_us)}" if remaining_us >= MS else "shortly"
-    row: Row = ((f" {observer} will suspect {subject} {when}", "warn"), (f" ({phi})", "dim"))
+    row: Row = ((f" {observer} may suspect {subject} {when}", "warn"), (f" ({phi})", "dim"))
     return row if width_of(row) <= width else row[:1]
 
 
@@ -117,6 +112,11 @@ def _describe_verdict(view: ClusterView, verdict: ClassifiedSuspicion, width: in
 def _is_still_suspected(view: ClusterView, verdict: ClassifiedSuspicion) -> bool:
     """Return whether the verdict's observer still suspects its subject."""
     observer = view.nodes.get(verdict.observer)
-    state = observer.state if observer is not None else None
+    if observer is None or observer.process == "down":
+        return False
+    state = observer.state
+    changes = [each for each in view.verdicts if (each.observer, each.subject) == (verdict.observer, verdict.subject)]
+    if verdict is not changes[-1] and not _awaits_report(view, changes[-1]):
+        return False
     # A report that predates the verdict cannot contradict it.
     return state is not None and (state.at_us <= verdict.at_us or verdict.subject in convicted_peers(state))

@@ -31,11 +31,11 @@ def test_past_verdict_shows_its_age(convicted: bool, told: str) -> None:
     assert told in [line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))]
 
 
-def test_current_suspicion_has_no_age() -> None:
-    verdict = e.SuspicionChanged("n2", NOW, "n1", True, 81, "akka", 450_000)
-    assert "n2 suspects n1: false" in [
-        line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))
-    ]
+def test_suspicion_is_current_until_its_observer_crashes() -> None:
+    view = views.false_suspicion()
+    assert "n1 suspects n2: false" in [line.strip() for line in lines(rows(view, UiState(), 36, 16))]
+    view = fold_all(view, [e.ProcessChanged(NOW, "n1", "down", 0, 1, "SIGKILL")])
+    assert "n1 suspected n2: false, 300 ms ago" in [line.strip() for line in lines(rows(view, UiState(), 36, 16))]
 
 
 @pytest.mark.parametrize(("left_us", "when"), [(300, "shortly"), (200_000, "in 200 ms")])
@@ -47,11 +47,11 @@ def test_next_suspicion_shows_countdown(left_us: int, when: str) -> None:
         replace(b, phi_tenths=50, countdown_us=left_us) if b.node == "n1" else b for b in state.peer_statuses
     )
     view = fold_all(view, [replace(state, at_us=view.now_us, peer_statuses=beliefs)])
-    assert f"n2 will suspect n1 {when} (φ 5.0)" in [line.strip() for line in lines(rows(view, UiState(), 60, 16))]
+    assert f"n2 may suspect n1 {when} (φ 5.0)" in [line.strip() for line in lines(rows(view, UiState(), 60, 16))]
 
 
 @pytest.mark.parametrize("convicted", [True, False], ids=["convicted", "cleared"])
-def test_verdict_newer_than_report_is_applied(convicted: bool) -> None:
+def test_verdict_waits_for_the_report_that_the_matrix_shows(convicted: bool) -> None:
     view = healthy()
     state = view.nodes["n2"].state
     assert state is not None
@@ -63,8 +63,9 @@ def test_verdict_newer_than_report_is_applied(convicted: bool) -> None:
             rows(fold_all(view, [replace(state, at_us=view.now_us, peer_statuses=beliefs), verdict]), UiState(), 60, 16)
         )
     )
-    assert ("n1 suspected by n2" in told) is convicted
-    assert "n2 will suspect n1" not in told
+    assert ("n1 suspected by n2" in told) is not convicted
+    assert "n2 suspects n1" not in told
+    assert "n2 cleared n1" not in told
 
 
 def matrix_row(drawn: list[Row], observer: str) -> list[str]:
