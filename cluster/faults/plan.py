@@ -41,11 +41,6 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     connection_chance: float = 1.0  # probability that the TCP proxy applies the fault to a connection
 
     @property
-    def is_blocked(self) -> bool:
-        """Whether no message gets through, because of a partition or of total loss."""
-        return self.cut or (self.loss >= 1 and not self.is_selective)
-
-    @property
     def is_selective(self) -> bool:
         """Whether the fault spares some of the link's connections."""
         return self.once or self.connection_chance < 1.0

@@ -14,9 +14,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
-from cluster.faults.plan import FaultPlan
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.reachability import BlockedPeers, find_blocked_peers, find_unreachable
+from cluster.telemetry.reachability import find_blocked_peers, find_unreachable, list_blocked_links
 from cluster.telemetry.view import PARTITIONS_MAX, PROCESS_CHANGES_MAX, ClusterView, Connectivity, ProcessChange
 
 
@@ -38,7 +36,8 @@ def with_process_change(view: ClusterView, at_us: Micros, node: NodeId, state: s
 
 def with_connectivity(view: ClusterView, at_us: Micros) -> ClusterView:
     """Append the view's current connectivity to its history, unless it is unchanged."""
-    cuts = _list_cuts(view.plan)
+    blocked = find_blocked_peers(list_blocked_links(view))
+    cuts = [blocked] if blocked else []
     stopped = {name for name, node in view.nodes.items() if node.process in ("paused", "down")}
     groups: dict[frozenset[NodeId], tuple[NodeId, ...]] = {}
     for node in view.nodes if cuts else ():
@@ -48,11 +47,6 @@ def with_connectivity(view: ClusterView, at_us: Micros) -> ClusterView:
     if separated == (view.connectivity[-1].separated if view.connectivity else ()):
         return view
     return replace(view, connectivity=(*view.connectivity, Connectivity(at_us, separated))[-PARTITIONS_MAX:])
-
-
-@memoize_last
-def _list_cuts(plan: FaultPlan) -> list[BlockedPeers]:
-    return [blocked] if (blocked := find_blocked_peers(plan.links)) else []
 
 
 def partitioned_since(view: ClusterView, observer: NodeId, peer: NodeId) -> Micros | None:

@@ -6,6 +6,8 @@ nodes report do not suffice, because a node also blocks on a slow disk. Measurin
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from msgspec.structs import replace
 
 from cluster.core.raft.roles import RoleEvent
@@ -52,6 +54,19 @@ def is_starved(view: ClusterView, node: NodeId) -> bool:
     return bool(overload_delay_us(view)) and not any(
         fault.node == node and fault.disk != "ok" for fault in view.plan.nodes
     )
+
+
+def has_injected_disk_delay(view: ClusterView, node: NodeId) -> bool:
+    """Return whether a disk fault can explain the node's oldest pending write. The write can outlast the fault."""
+    if any(fault.node == node and fault.disk != "ok" for fault in view.plan.nodes):
+        return True
+    state = view.nodes[node].state
+    return state is not None and _had_fault(view, node, ("disk",), lab_us(view, state.at_us) - state.disk_busy_us)
+
+
+def _had_fault(view: ClusterView, node: NodeId, kinds: Collection[str], since_lab_us: Micros) -> bool:
+    ended = (past for past in view.past_faults if past.fault.kind in kinds and node in past.fault.targets)
+    return any(lab_us(view, past.ended_us) >= since_lab_us for past in ended)
 
 
 def explain_resignation(view: ClusterView, event: RoleReported) -> str:

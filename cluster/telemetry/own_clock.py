@@ -29,4 +29,4 @@ def has_wrong_clock(view: ClusterView, node: NodeId, start_us: Micros, end_us: M
 def mark_own_clock(view: ClusterView, node: NodeId, at_us: Micros, reported_us: Micros) -> str:
     """Return the words that follow a duration which `node` reported at `at_us`, or "" if its clock was right."""
     end_us = lab_us(view, at_us)
-    return " by its own clock" if has_wrong_clock(view, node, end_us - reported_us, end_us) else ""
+    return " by its clock" if has_wrong_clock(view, node, end_us - reported_us, end_us) else ""

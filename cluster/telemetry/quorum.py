@@ -20,7 +20,8 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.overload import disk_wait_us
+from cluster.telemetry.overload import disk_wait_us, has_injected_disk_delay
+from cluster.telemetry.reachability import list_blocked_links
 from cluster.telemetry.view import ClusterView, NodeView
 from cluster.text.phrases import format_count
 
@@ -144,6 +145,8 @@ def faulty_disks(view: ClusterView) -> dict[NodeId, str]:
 
 def _describe_disk_failure(view: ClusterView, nodes: list[NodeId]) -> str:
     """Return a reason such as "2 disks hang". The disks "fail" if all of their injected faults cause errors."""
+    if not any(has_injected_disk_delay(view, node) for node in nodes):
+        return "this machine's disk is slow"
     modes = {mode for node, mode in faulty_disks(view).items() if node in nodes}
     verb = "fail" if modes == {"fail"} else "hang"
     return f"{format_count(len(nodes), 'disk')} {verb}{'s' if len(nodes) == 1 else ''}"
@@ -207,8 +210,8 @@ def current_leader(view: ClusterView) -> NodeState | None:
 
 @memoize_last
 def blocked_links(view: ClusterView) -> dict[Pair, int]:
-    """Map each blocked `(source, target)` link to the ID of its fault."""
-    return {(link.source, link.target): link.fault_id for link in view.plan.links if link.is_blocked}
+    """Map each `(source, target)` link that delivers no message to the ID of its fault."""
+    return {(link.source, link.target): link.fault_id for link in list_blocked_links(view)}
 
 
 def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) -> list[NodeId]:

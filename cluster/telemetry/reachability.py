@@ -20,12 +20,18 @@ from cluster.telemetry.view import ClusterView
 BlockedPeers = dict[NodeId, frozenset[NodeId]]  # for each node, the peers whose link is blocked in either direction
 
 
-def find_blocked_peers(links: Iterable[LinkFault]) -> BlockedPeers:
+def list_blocked_links(view: ClusterView) -> list[LinkFault]:
+    """Return the links that deliver no message, because of a partition or of total loss."""
+    if view.servers:  # TCP retransmits what a server's link loses, so even total loss only delays it
+        return [link for link in view.plan.links if link.cut]
+    return [link for link in view.plan.links if link.cut or link.loss >= 1]
+
+
+def find_blocked_peers(blocked_links: Iterable[LinkFault]) -> BlockedPeers:
     blocked = defaultdict(set)
-    for link in links:
-        if link.is_blocked:
-            blocked[without_port(link.source)].add(without_port(link.target))
-            blocked[without_port(link.target)].add(without_port(link.source))
+    for link in blocked_links:
+        blocked[without_port(link.source)].add(without_port(link.target))
+        blocked[without_port(link.target)].add(without_port(link.source))
     shared = {peers: peers for peers in map(frozenset, blocked.values())}  # identical objects compare fastest
     return {node: shared[frozenset(peers)] for node, peers in blocked.items()}
 

@@ -13,7 +13,7 @@ def list_measured_lines(script):
 def test_durations_after_a_clock_jump_are_marked_as_the_nodes_own():
     lines, view = list_measured_lines("at 2 skew leader +5s")
     assert {"RESIGN", "SUSPECT"} <= {line.kind for line in lines}
-    assert all("s by its own clock" in line.text for line in lines)
+    assert all("s by its clock" in line.text for line in lines)
     assert view.story.stall_count == 0
 
 

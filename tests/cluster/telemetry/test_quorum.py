@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.faults.plan import FaultPlan, NodeFault
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, Tally, quorum_statuses
@@ -46,6 +46,15 @@ def test_third_hung_disk_stops_writes() -> None:
     assert quorum_statuses(_disks(_ended(view, "n5"), "fail", "n1", "n2")) == (
         QuorumStatus(NO_WRITES, Tally(2, 5), "n3", "2 disks fail"),
     )
+
+
+def test_only_a_total_loss_disconnects_the_leader() -> None:
+    def lose(share: float) -> ClusterView:
+        links = tuple(LinkFault("n3", peer, loss=share) for peer in ("n1", "n2", "n4", "n5"))
+        return replace(sample.healthy(), plan=FaultPlan(2, links))
+
+    assert quorum_statuses(lose(0.9)) == (QuorumStatus(QUORUM, Tally(5, 5), "n3"),)
+    assert quorum_statuses(lose(1)) == (QuorumStatus(NO_WRITES, Tally(1, 5), "n3", "no majority responds to n3"),)
 
 
 def test_leaderless_status_depends_on_whether_an_election_can_succeed() -> None:

@@ -99,7 +99,8 @@ class Context:
 
     def _add_plan(self, event: events.FaultPlanChanged, newest: Fault) -> None:
         if newest.is_shaped and not newest.blocked:
-            newest.blocked = find_blocked_peers(each for each in event.plan.links if each.fault_id == newest.line.fault)
+            cuts = (link for link in event.plan.links if link.cut and link.fault_id == newest.line.fault)
+            newest.blocked = find_blocked_peers(cuts)
 
     def _add_state(self, event: StateReported, before: ReportedState | None) -> None:
         self.roles.add_state(event, before)

@@ -14,6 +14,7 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerStatus
 from cluster.telemetry.freeze import lab_age_us
 from cluster.telemetry.log_lines import LogLine, display_tag
+from cluster.telemetry.own_clock import mark_own_clock
 from cluster.telemetry.quorum import (
     blocked_links,
     current_leader,
@@ -197,7 +198,8 @@ def _describe_timer(view: ClusterView, node: NodeView, state: NodeState) -> Span
         if state.quorum_age_us < 0:
             return "no quorum contact yet", "warn"
         has_contact = has_quorum_contact(view, state)
-        return f"last quorum contact {duration(state.quorum_age_us)} ago", "" if has_contact else "bad"
+        clock = mark_own_clock(view, node.node, state.at_us, state.quorum_age_us)
+        return f"last quorum contact {duration(state.quorum_age_us)} ago{clock}", "" if has_contact else "bad"
     if state.election_in_us < 0:
         return "no election timer", "dim"
     return f"election timeout in {duration(state.election_in_us)}", ""

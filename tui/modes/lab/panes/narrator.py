@@ -313,10 +313,15 @@ def _narrate_stale_leader(view: ClusterView) -> Sentence | None:
 
 
 def _narrate_leader_disk_stalled(view: ClusterView) -> Sentence | None:
-    leader = _require_leader(view)
-    if overload.disk_wait_us(view, leader.node) <= DISK_STALLED_US:
+    """Report a late write of the leader. Only a write that cannot complete is certain to make it step down."""
+    leader = _require_leader(view).node
+    if overload.disk_wait_us(view, leader) <= DISK_STALLED_US:
         return None
-    return f"Leader {leader.node} has a stalled disk. Only its followers persist writes, and it will step down.", "warn"
+    if leader in faulty_disks(view):
+        return f"Leader {leader} has a stalled disk. Only its followers persist writes, and it will step down.", "warn"
+    if overload.has_injected_disk_delay(view, leader):
+        return f"Leader {leader} has a slow disk. A leader steps down only if one of its writes takes too long.", "warn"
+    return f"This machine's disk is slow, and delays the writes of leader {leader}. No fault causes that.", "warn"
 
 
 def _narrate_network_partitioned(view: ClusterView) -> Sentence | None:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, SECOND
+from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.quorum import has_working_disk
@@ -89,6 +90,36 @@ def test_late_write_is_blamed_on_the_disk_only_without_overload(is_overloaded):
 
 def test_injected_disk_fault_is_reported_despite_overload():
     assert "n3 has a stalled disk" in sentence(*LATE_TICKS, view=views.gray_disk())
+
+
+def late_write(view, *nodes, wait_us=400 * MS):
+    return [replace(view.nodes[node].state, at_us=NOW, disk_busy_us=wait_us) for node in nodes]
+
+
+def test_late_write_without_a_disk_fault_is_blamed_on_the_machine():
+    view = views.healthy()
+    assert sentence(*late_write(view, "n3")) == (
+        "This machine's disk is slow, and delays the writes of leader n3. No fault causes that."
+    )
+    assert sentence(*late_write(view, "n1", "n2", "n3", wait_us=SECOND)).startswith(
+        "Writes are stalled under leader n3: this machine's disk is slow."
+    )
+
+
+@pytest.mark.parametrize(("ended_ms_ago", "start"), [(300, "Leader n3 has a slow disk."), (500, "This machine's disk")])
+def test_late_write_is_blamed_on_a_fault_that_ended_after_it_began(ended_ms_ago, start):
+    fault = views.fault(1, "disk", "disk n3 slow 400ms", ("n3",))
+    text = sentence(fault, e.FaultEnded(NOW - ended_ms_ago * MS, 1, "healed", ""), *late_write(views.healthy(), "n3"))
+    assert text.startswith(start)
+    assert "will step down" not in text
+
+
+@pytest.mark.parametrize(("skewed", "ending"), [("n3", "for 5.0 s by its clock"), ("n1", "for 5.0 s")])
+def test_resignation_after_a_clock_jump_does_not_quote_the_clock_as_true_time(skewed, ending):
+    view = replace(views.healthy(), plan=FaultPlan(nodes=(NodeFault(skewed, skew_us=5 * SECOND),)))
+    cause = RoleReason(RoleEvent.QUORUM_LOST, duration_ms=5_020)
+    view = fold_all(view, [e.RoleReported("n3", NOW + 1, "follower", 8, None, "no quorum for 5020 ms", cause)])
+    assert view.leader_terms[-1].reason == f"no quorum {ending}"
 
 
 def test_elections_after_a_restart_of_all_nodes_are_not_churn():

@@ -10,6 +10,7 @@ from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
 from cluster.telemetry.outages import process_outages
+from cluster.telemetry.reachability import list_blocked_links
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.pair import NodePair
@@ -184,13 +185,13 @@ def _list_remarks(view: ClusterView, reading: Reading) -> list[str]:
 
 
 def _is_one_way(view: ClusterView, pair: NodePair) -> bool:
-    sources = {link.source for link in view.plan.links if link.is_blocked and {link.source, link.target} == {*pair}}
+    sources = {link.source for link in list_blocked_links(view) if {link.source, link.target} == {*pair}}
     return len(sources) == 1
 
 
 def _find_bypassed_link(view: ClusterView, pair: NodePair) -> LinkFault | None:
     """Return the blocked link of a connected pair, or else any blocked link if all nodes are running and connected."""
-    blocked = [link for link in view.plan.links if link.is_blocked]
+    blocked = list_blocked_links(view)
     for link in blocked:
         if link.source in pair and link.target in pair:
             return link

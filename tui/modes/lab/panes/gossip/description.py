@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
+
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.reach import Absence, Reach, measure_reach
@@ -46,7 +48,7 @@ def describe_reach(view: ClusterView, reach: Reach) -> Sentence:
         origin = reach.deliveries[0].node
         if origin not in view.nodes:
             return f"The rumor was part of {origin}'s state, and is dropped because {origin} was forgotten.", ""
-        return f"The rumor is gone: it was part of {origin}'s state, and {origin} restarted with an empty one.", ""
+        return f"The rumor is withdrawn: it was in {origin}'s state, and {origin} restarted with an empty one.", ""
     if not reach.holders:
         return "The rumor is lost: it was only in memory, and every node that had it has crashed.", "bad"
     if not reach.missing:
@@ -65,7 +67,8 @@ def _describe_completion(view: ClusterView, reach: Reach) -> str:
     if not last.sender:
         return f"{last.node} has the rumor, and there is no other node."
     text = f"All {len(view.nodes)} nodes have the rumor"
-    if len(view.sides) > 1 and view.connectivity and view.connectivity[-1].since_us > last.at_us:
+    partitioned = [*takewhile(lambda each: each.separated, reversed(view.connectivity))]  # its sides may have changed
+    if len(view.sides) > 1 and partitioned and partitioned[-1].since_us > last.at_us:
         text += ", which spread before this partition"
     delay = duration(lab_duration_us(view, reach.began_us, last.at_us))
     if any(each.node == last.node and each is not last for each in reach.deliveries):

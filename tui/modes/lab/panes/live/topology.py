@@ -11,6 +11,7 @@ from cluster.telemetry.quorum import QUORUM, cluster_status, current_leader, quo
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.overview import build_overview
+from tui.modes.lab.panes.causes import DISK_BUSY_US
 from tui.modes.lab.panes.live.nodes import LAG_ENTRIES_MAX, QUORUM_STYLES, describe_pending_membership_change
 from tui.modes.lab.panes.live.scene_builder import SceneBuilder
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, convicted_peers, format_phi, reported_phi_tenths
@@ -109,6 +110,8 @@ class LabSceneBuilder(SceneBuilder):
         # Two nodes' reports differ in age, so use the leader's own record. A new leader has none for a silent peer.
         progress = next((each for each in leader.progress if each.node == follower.node), None)
         stored = progress.match_index if progress and progress.match_index else follower.commit
+        if follower.disk_busy_us <= DISK_BUSY_US:  # it has stored what it knows, even if its responses are lost or late
+            stored = max(stored, follower.commit)
         behind = leader.commit - stored
         # At a high rate, the entries of one heartbeat interval are normally in flight.
         in_flight = self._writes_per_s * (self.view.lab.heartbeat_us if self.view.lab else 0) / SECOND

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.telemetry.quorum import QUORUM, cluster_status, count_voters
+from cluster.telemetry.quorum import QUORUM, cluster_status, count_voters, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.panes import hints, narrator
@@ -116,6 +116,8 @@ def _explain_replacement(comparison: Comparison) -> Sentence | None:
 
 def _explain_uncommitted(view: ClusterView, comparison: Comparison) -> Sentence | None:
     """Explain the newest entry, if it waits for a majority."""
+    if any(node.state is None for node in view.nodes.values() if node.node in voters_of(view)):
+        return None  # a voter that has just restarted may have the entry too
     standings = comparison.standings
     end = max((each.log.last_index for each in standings.values()), default=0)
     names = [name for name, each in standings.items() if each.log.last_index == end]

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from cluster.core.types import node_number
 from cluster.telemetry.events import NodeState, PeerProgress
+from cluster.telemetry.own_clock import mark_own_clock
 from cluster.telemetry.quorum import current_leader, has_quorum_contact, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links
@@ -81,7 +82,9 @@ def _render_title(view: ClusterView, leader: NodeState, width: int) -> list[Span
             spans.pop()
         spans.append((warning, "bad"))
     elif width >= 112:
-        spans.append((f" · last index {leader.last_index}, quorum contact {duration(leader.quorum_age_us)} ago", "dim"))
+        clock = mark_own_clock(view, leader.node, leader.at_us, leader.quorum_age_us)
+        age = f"{duration(leader.quorum_age_us)} ago{clock}"
+        spans.append((f" · last index {leader.last_index}, quorum contact {age}", "dim"))
     return spans
 
 
