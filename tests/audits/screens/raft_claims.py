@@ -165,6 +165,10 @@ def is_stale(sample, node, term=None):
     return has_state(sample, node, "stale", term)
 
 
+def is_superseded(sample, node, term):
+    return sample.now.leader != node and had_term(sample, node, term)
+
+
 def has_no_leader_in_reach(sample, node):
     if sample.now.leader not in sample.now.reached_by(node) or has_no_leader(sample):
         return True
@@ -255,8 +259,9 @@ def cannot_commit(sample, node=None):
 
 
 def has_not_committed(sample, time):
-    leader = sample.now.leader
-    return not _commits_between(sample, leader, sample.at_us - time.us, sample.at_us - REPORT_INTERVAL_US)
+    moments = sample.history.between(sample.at_us - time.us, sample.at_us - REPORT_INTERVAL_US)
+    commits = [max(node.commit for node in moment.nodes.values()) for moment in moments]
+    return max(commits) == commits[0]
 
 
 def reaches(sample, node, found, total=None):
@@ -334,10 +339,10 @@ def has_no_responses(sample, node):
 
 
 def had_quorum_contact(sample, time, node=None):
-    """A commit is a contact, and no contact is older than the leader."""
+    """A leader that has committed an entry has heard from a quorum since it created that entry."""
     node = node or sample.source.pair[0]
-    oldest_us = sample.report_times_us(node)[-1]
-    return not _commits_between(sample, node, sample.at_us - time.us + 10 * MS, oldest_us) and time.us <= sample.at_us
+    last_index = sample.history.at(sample.at_us - time.us + 2 * MS).nodes[node].last_index
+    return min(state.commit for state in sample.reported(node)) <= last_index
 
 
 # ---- logs
@@ -363,21 +368,24 @@ def has_log(sample, last, number):
     return (last, number) in {(state.last_index, state.commit) for state in states}
 
 
+def _find_oldest_commit(sample):
+    """Return the lowest commit index that may pass for the cluster's. The logs are shown as of the leader's report."""
+    nodes = [sample.now.leader] if sample.now.leader else sample.now.running or sample.now.nodes
+    return max(min(state.commit for state in sample.reported(node)) for node in nodes)
+
+
 def is_committed_up_to(sample, number):
-    oldest = max(
-        min(state.commit for state in sample.reported(node)) for node in sample.now.running or sample.now.nodes
-    )
     newest = max(node.commit for moment in sample.history.between(0, sample.at_us) for node in moment.nodes.values())
-    return number <= newest and (number >= oldest or any(map(sample.has_just_started, sample.now.nodes)))
+    is_recent = number >= _find_oldest_commit(sample) or any(map(sample.has_just_started, sample.now.nodes))
+    return number <= newest and is_recent
 
 
 def _lag_range(sample, node):
     """Return the least and the greatest lag that the reports allow, by the node's log, disk or commit index."""
-    commits = [state.commit for state in _list_log_states(sample)]
-    floor = max(min(state.commit for state in sample.reported(name)) for name in sample.now.nodes)
+    newest = max(state.commit for state in _list_log_states(sample))
     states = sample.reported(node)
     least_held = min(min(state.commit, state.durable_index) for state in states)
-    return floor - max(state.last_index for state in states), max(commits) - least_held
+    return _find_oldest_commit(sample) - max(state.last_index for state in states), newest - least_held
 
 
 def lag(sample, nodes, number):

@@ -58,7 +58,7 @@ NARRATOR = {
 }
 # The reasons why a side cannot write, and why a follower lags.
 REASONS = {
-    r"\b{number} disks? (?:is |are )?(?P<state>hang|fail|slow)s?": raft.count_disk_faults,
+    r"(?<=[:,] ){number} disks? (?:is |are )?(?P<state>hang|fail|slow)s?": raft.count_disk_faults,
     r"no majority responds to {node}": raft.has_no_responses,
     r"nothing committed for {time}": raft.has_not_committed,
     r"{node}\b(?:(?!n\d).)*? (?P<state>paused|down) for {time}": raft.has_been_stopped,
@@ -160,7 +160,8 @@ RAFT = {
     r"^term {term} .*(?:first election took|after) {time}(?: without a leader)?": raft.followed_gap,
     r"^{node} \S (?:✓ )?{number} \d+ .*?(?:replicate|probe|snapshot)": raft.has_matched,
     r"{node} term {term}": raft.had_term,
-    r"^term {term} {node} leader for": raft.leads,
+    r"^term {term} {node} leader for(?!.*stale)": raft.leads,
+    r"^term {term} {node} leader for.*now stale": raft.is_superseded,
     r"^entry .*|^✓ committed .*|^match next .*|PARTITION": GENERAL,
 }
 GOSSIP = {

@@ -1,8 +1,10 @@
 """`Sample`: one time at which the screens are read, and how old a true statement about it may be.
 
 The supervisor knows processes, links and faults at once, so a statement about them must hold at the sampled time. A
-node reports every 100 ms while it runs, so a statement about its own state must have held at some time in the last
-100 ms for which it ran. `story_claims` also allows for the faults screen's slower redraw.
+node reports every 100 ms while it runs, so a statement about its own state must have held at some time since the
+start of the last 100 ms for which it ran without a break.
+
+`story_claims` also allows for the faults screen's slower redraw.
 """
 
 from bisect import bisect_right
@@ -41,9 +43,13 @@ class Sample:
         if node not in self._report_times_us:
             times_us = []
             at_us = self.at_us
-            while at_us >= 0 and len(times_us) <= REPORT_INTERVAL_US // _GRID_US + 1:
+            running_us = 0
+            while at_us >= 0 and running_us <= REPORT_INTERVAL_US + _GRID_US:
                 if node in self.history.at(at_us).running:
                     times_us.append(at_us)
+                    running_us += _GRID_US
+                else:
+                    running_us = 0  # it has missed the reports that were due meanwhile
                 at_us -= _GRID_US
             self._report_times_us[node] = times_us
         return self._report_times_us[node]

@@ -14,7 +14,8 @@ from tests.audits.screens.truth import History
 
 pytestmark = pytest.mark.exhaustive
 
-QUICK_SEEDS = range(30)
+# The later seeds each have a rare error that was fixed: a false lag, a total loss, a skewed disk wait, a stale leader.
+QUICK_SEEDS = (*range(30), 35, 36, 34, 375)
 FULL_SEEDS = range(40_000, 40_300)  # no screen was fixed against these
 # A little above the shares at present, so that a screen cannot pass by being reworded.
 UNJUDGED_SHARES_MAX = {"live": 0.15, "raft": 0.2, "gossip": 0.1, "faults": 0.4, "detector": 0.35}
