@@ -12,7 +12,7 @@ from typing import NamedTuple
 from cluster.commands import display_command
 from cluster.core.types import Micros
 from cluster.telemetry.freeze import lab_age_us, lab_duration_us
-from cluster.telemetry.quorum import is_running
+from cluster.telemetry.quorum import current_leader, is_running
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
 from tui.state import Row, Span, UiState
@@ -241,6 +241,8 @@ def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Lead
     node = view.nodes.get(leader_term.node)
     if not leader_term.ended_us and node is not None and not is_running(node):
         spans.append((f", {node.process} for {duration(lab_age_us(view, node.since_us))}", "paused"))
+    if not leader_term.ended_us and not view.has_user_nodes and node and node.state and current_leader(view) is None:
+        spans.append((", now stale", "stale"))  # a majority is in a later term, which has no leader yet
     if preceding_gap is not None:
         gap_length = duration(_measure_us(view, preceding_gap))
         first = preceding_gap.began_us == (view.lab.at_us if view.lab else 0)
