@@ -14,7 +14,8 @@ from collections.abc import Collection, Iterable, Sequence
 
 from cluster.commands.targets import without_port
 from cluster.core.types import NodeId
-from cluster.faults.plan import LinkFault
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
 
 BlockedPeers = dict[NodeId, frozenset[NodeId]]  # for each node, the peers whose link is blocked in either direction
@@ -22,11 +23,21 @@ BlockedPeers = dict[NodeId, frozenset[NodeId]]  # for each node, the peers whose
 
 def list_blocked_links(view: ClusterView) -> list[LinkFault]:
     """Return the links that deliver no message, because of a partition or of total loss."""
-    if view.servers:  # TCP retransmits what a server's link loses, so even total loss only delays it
-        return [link for link in view.plan.links if link.cut]
-    return [link for link in view.plan.links if link.cut or link.loss >= 1]
+    # TCP retransmits what a server's link loses, so there even total loss only delays it.
+    return _list_cuts(view.plan) if view.servers else _list_cuts_and_total_losses(view.plan)
 
 
+@memoize_last
+def _list_cuts(plan: FaultPlan) -> list[LinkFault]:
+    return [link for link in plan.links if link.cut]
+
+
+@memoize_last
+def _list_cuts_and_total_losses(plan: FaultPlan) -> list[LinkFault]:
+    return [link for link in plan.links if link.cut or link.loss >= 1]
+
+
+@memoize_last  # crashing half of 100 partitioned nodes would otherwise read the same 5,000 links 50 times
 def find_blocked_peers(blocked_links: Iterable[LinkFault]) -> BlockedPeers:
     blocked = defaultdict(set)
     for link in blocked_links:
