@@ -25,7 +25,7 @@ NARRATOR = {
     r"Leader {node} [^.]* and can commit": raft.can_commit,
     r"Leader {node} (?:[^.]* )?cannot commit": raft.cannot_commit,
     r"Leader {node} .*It steps down after one election timeout without a quorum": raft.will_step_down,
-    r"Leader {node} has a (?:stalled|slow) disk": raft.has_stalled_disk,
+    r"Leader {node} has a stalled disk": raft.has_stalled_disk,
     r"Leader {node} has a stalled disk.*it will step down": raft.will_step_down,
     r"[Tt]his machine": raft.is_host_slow,
     r"Writes are stalled under leader {node}": raft.cannot_commit,
@@ -53,7 +53,7 @@ NARRATOR = {
     r"H to heal": raft.can_heal,
     r"r to restart {nodes}": raft.can_restart,
     r"Press|\w (?:for details|for the chart|to apply|to start a rumor)": GENERAL,
-    r"which peers cannot distinguish from a crash|A leader steps down only if[^.]*": GENERAL,
+    r"which peers cannot distinguish from a crash": GENERAL,
     r"(?<=s\. )(?:Raft |The node|Messages queue|Writes wait|Receivers must)[^.]*": GENERAL,
 }
 # The reasons why a side cannot write, and why a follower lags.

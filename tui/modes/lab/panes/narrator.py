@@ -320,7 +320,7 @@ def _narrate_leader_disk_stalled(view: ClusterView) -> Sentence | None:
     if leader in faulty_disks(view):
         return f"Leader {leader} has a stalled disk. Only its followers persist writes, and it will step down.", "warn"
     if overload.has_injected_disk_delay(view, leader):
-        return f"Leader {leader} has a slow disk. A leader steps down only if one of its writes takes too long.", "warn"
+        return None  # a sentence would come and go with each slow write, and a later rule names the fault
     return f"This machine's disk is slow, and delays the writes of leader {leader}. No fault causes that.", "warn"
 
 

@@ -106,8 +106,8 @@ def test_late_write_without_a_disk_fault_is_blamed_on_the_machine():
     )
 
 
-@pytest.mark.parametrize(("ended_ms_ago", "start"), [(300, "Leader n3 has a slow disk."), (500, "This machine's disk")])
-def test_late_write_is_blamed_on_a_fault_that_ended_after_it_began(ended_ms_ago, start):
+@pytest.mark.parametrize(("ended_ms_ago", "start"), [(300, "Healthy"), (500, "This machine's disk")])
+def test_machine_is_not_blamed_for_a_write_that_began_during_a_disk_fault(ended_ms_ago, start):
     fault = views.fault(1, "disk", "disk n3 slow 400ms", ("n3",))
     text = sentence(fault, e.FaultEnded(NOW - ended_ms_ago * MS, 1, "healed", ""), *late_write(views.healthy(), "n3"))
     assert text.startswith(start)
