@@ -6,8 +6,9 @@ screen, the observer and the peer default to the pair that the screen shows.
 
 from itertools import pairwise
 
-from cluster.core.types import MS
+from cluster.core.types import MS, SECOND
 from tests.audits.screens.raft_claims import FAULT_KINDS
+from tests.audits.screens.sample import REPORT_INTERVAL_US
 
 # The words for a peer's real state. "" means that it is running and reachable.
 OUTAGES = {
@@ -153,6 +154,31 @@ def is_running_but_unreachable(sample, peer):
     return peer in sample.now.running and is_peer_in_state(sample, "unreachable", peer=peer)
 
 
+def is_unreachable_and_paused(sample, peer):
+    return sample.now.outages(sample.source.pair[0], peer) == {"unreachable", "paused"}
+
+
+def is_rightly_suspected(sample):
+    return suspects(sample) and bool(sample.now.outages(*sample.source.pair) & {"down", "unreachable"})
+
+
+def had_false_alarm(sample, peer, number=0):
+    """A suspicion without an outage to blame has ended this many whole seconds ago."""
+    observer = sample.source.pair[0]
+    verdicts = [each for each in sample.verdicts if (each.observer, each.peer) == (observer, peer)]
+    for began, ended in pairwise(verdicts):
+        age_us = sample.at_us - ended.at_us
+        is_that_old = number * SECOND - 10 * MS <= age_us <= (number + 1) * SECOND + 10 * MS
+        if began.is_suspected and is_that_old and "" in _explain_suspicion(sample, observer, peer, began.at_us):
+            return True
+    return False
+
+
+def has_named_fault_ended(sample, verb):
+    kind = FAULT_KINDS.get(verb, verb)
+    return any(fault.kind == kind and fault not in sample.active_faults for fault in sample.faults)
+
+
 def is_back(sample, peer):
     observer = sample.source.pair[0]
     start_us = sample.last_heartbeat_us(observer, peer, sample.report_times_us(observer)[-1])
@@ -161,7 +187,7 @@ def is_back(sample, peer):
 
 
 def reach_each_other(sample, node, peer):
-    return (node, peer) in sample.now.cut and not sample.now.is_unreachable(node, peer)
+    return (node, peer) in sample.now.dead_links and not sample.now.is_unreachable(node, peer)
 
 
 def is_false_alarm_now(sample, peer):
@@ -227,10 +253,33 @@ def was_silent_because(sample, peer, cause, time):
     return any(OUTAGES[cause] in moment.outages(observer, peer) for moment in moments) if silences else None
 
 
-def measured_silence(sample, observer, time):
+def measured_silence(sample, time, observer=None):
     """An observer's own measurement follows its clock, and the run does not record that."""
+    observer = observer or sample.source.pair[0]
     has_clock_fault = any(fault.kind in _CLOCK_FAULTS and observer in fault.targets for fault in sample.faults)
     return was_silent_for(sample, time) or (None if has_clock_fault else False)
+
+
+def was_paused_for(sample, time):
+    """The time that the observer does not count is the time for which it was paused, in some silence of the peer."""
+    observer, peer = sample.source.pair
+    if any(fault.kind in _CLOCK_FAULTS and observer in fault.targets for fault in sample.faults):
+        return None
+    arrivals_us = [at_us for at_us in sample.history.heartbeats_us[observer, peer] if at_us <= sample.at_us]
+    # The observer notices a pause by the gap since its last timer, and reports up to one interval before a pause.
+    time = time._replace(last_digit_us=time.last_digit_us + REPORT_INTERVAL_US)
+    for start_us, end_us in pairwise([*arrivals_us, sample.at_us]):
+        if time.matches(sample.history.measure_us(start_us, end_us, lambda moment: observer not in moment.running)):
+            return True
+    return False
+
+
+def is_level_consistent(sample, number):
+    """The level that the screen shows has reached the threshold only if the observer suspects, or is holding back."""
+    observer, peer = sample.source.pair
+    if number < sample.history.policy.detect.threshold:
+        return trusts(sample, observer, peer)
+    return True in sample.opinions(observer, peer) or (None if was_observer_paused(sample) else False)
 
 
 def has_limit(sample, time):
@@ -282,6 +331,41 @@ def has_no_heartbeat_yet(sample, observer=None, peer=None):
 def was_observer_paused(sample, observer=None):
     observer = observer or sample.source.pair[0]
     return any(fault.kind == "pause" and observer in fault.targets for fault in sample.faults)
+
+
+def list_suspects_by_accuracy(sample, outages):
+    """Return the peers that a running observer has suspected while one of `outages` held. "" means none."""
+    found = set()
+    for moment in sample.history.between(0, sample.at_us):
+        for observer in moment.running:
+            for peer in moment.nodes[observer].suspects:
+                present = moment.outages(observer, peer)
+                if present - {"paused"}:
+                    present.discard("paused")
+                if (present or {""}) & outages:
+                    found.add(peer)
+    for verdict in sample.verdicts:  # a suspicion can begin just after its outage has ended
+        if verdict.is_suspected and _explain_suspicion(sample, verdict.observer, verdict.peer, verdict.at_us) & outages:
+            found.add(verdict.peer)
+    return found
+
+
+def were_suspected_rightly(sample, peers):
+    return set(peers) <= list_suspects_by_accuracy(sample, {"down", "unreachable"})
+
+
+def were_suspected_in_pause(sample, peers):
+    return set(peers) <= list_suspects_by_accuracy(sample, {"paused"})
+
+
+def were_suspected_falsely(sample, peers):
+    suspicions = [each for each in sample.verdicts if each.is_suspected]
+    false = {each.peer for each in suspicions if "" in _explain_suspicion(sample, each.observer, each.peer, each.at_us)}
+    return set(peers) <= false
+
+
+def was_nobody_suspected(sample):
+    return not sample.verdicts
 
 
 def _count_alarms(sample, number, outages):

@@ -20,7 +20,7 @@ PANES = {
     "raft": ("raftnarrator", "raft_logs", "progress", "leaders"),
     "gossip": ("gossipnarrator", "wave"),
     "faults": ("faultnarrator", "faultlist"),
-    "detector": ("phinarrator", "phipicture"),
+    "detector": ("phinarrator", "phipicture", "philearning"),
 }
 CHOSEN_PAIRS = 2  # on the φ screen at each time, besides the pair that it chooses itself
 # Borders, bars, plots and arrows.

@@ -49,6 +49,8 @@ class Sample:
                     times_us.append(at_us)
                     running_us += _GRID_US
                 else:
+                    if running_us:  # it can report at the instant of its return, before it reads any message
+                        times_us += [each for each in self.history.fault_changes_us if at_us < each < at_us + _GRID_US]
                     running_us = 0  # it has missed the reports that were due meanwhile
                 at_us -= _GRID_US
             self._report_times_us[node] = times_us

@@ -12,6 +12,7 @@ from tests.audits.screens.sample import REPORT_INTERVAL_US
 
 # The faults screen is redrawn with each measurement of the clients: twice a second, at the next report.
 _REDRAW_US = SECOND // 2 + REPORT_INTERVAL_US
+_AFTERMATH_US = 3 * SECOND  # for this long after its end, a fault shares the blame for an outage
 _HEADING = re.compile(r"^00:(\d\d) ", re.MULTILINE)
 _PAIRS = re.compile(r"φ ((?:n\d ?)+) suspects? ((?:n\d ?)+)")
 
@@ -113,6 +114,23 @@ def count_other_suspicions(sample, number):
         return None
     listed = sum(len(nodes.split()) * len(peers.split()) for nodes, peers in _PAIRS.findall(sample.source.text))
     return listed + number == len(suspicions)
+
+
+def count_suspicions(sample, number):
+    suspicions = _list_single_fault_suspicions(sample)
+    if suspicions is None or sample.faults[0].ended_us <= sample.at_us:
+        return None
+    return number == len(suspicions)
+
+
+def overlapped(sample, number):
+    """The fault was active together with another, or within the time in which a failover may still be under way."""
+    fault = sample.history.faults[number]
+    for other in sample.faults:
+        gap_us = max(other.began_us - fault.ended_us, fault.began_us - other.ended_us)
+        if other is not fault and gap_us <= _AFTERMATH_US:
+            return True
+    return False
 
 
 def _list_redraw_times_us(sample):

@@ -104,13 +104,13 @@ class Moment:
         return is_leading and len(self.reached_by(name, self.writable)) >= self.majority
 
     def is_unreachable(self, observer, peer):
-        """Return whether partitions leave no path for heartbeats. Gossip needs both directions, and running relays."""
+        """Return whether no path is left for heartbeats. Gossip needs both directions, and running relays."""
         reached = {observer}
         relays = [observer]
         while relays:
             relay = relays.pop()
             for other in self.nodes.keys() - reached:
-                if not {(relay, other), (other, relay)} & self.cut:
+                if not {(relay, other), (other, relay)} & self.dead_links:
                     reached.add(other)
                     relays += [other] if other in self.running else []
         return peer not in reached
@@ -118,7 +118,7 @@ class Moment:
     def outages(self, observer, peer):
         """Return what stops the peer's heartbeats: any of "down", "paused" and "unreachable"."""
         found = {self.nodes[peer].process} - {"up"}
-        return found | {"unreachable"} if self.cut and self.is_unreachable(observer, peer) else found
+        return found | {"unreachable"} if self.dead_links and self.is_unreachable(observer, peer) else found
 
 
 @dataclass

@@ -52,6 +52,8 @@ def has_active_cause(view: ClusterView, reading: Reading) -> bool:
     """Return whether healing would change what the explanation describes."""
     if find_present_truth(view, *reading.pair).outages or view.nodes[reading.pair.observer].process != "up":
         return True
+    if reading.causes:  # the outage has ended, and the sentence names no other fault
+        return False
     if reading.is_ordinary and _find_bypassed_link(view, reading.pair):
         return True
     return any(each.is_active for each in list_disturbances(view, reading.pair, *reading.period_us))

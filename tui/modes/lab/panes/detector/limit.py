@@ -64,7 +64,7 @@ def render_limit(view: ClusterView, ui: UiState, reading: Reading, width: int, h
         for y in range(axis_row):
             canvas.put(_x_at(axis, sample.limit_us(detector)), y, "╎", style_of(detector))
     if curve_rows:
-        _draw_phi(canvas, axis, ui, reading, curve_rows)
+        _draw_phi(canvas, axis, view, ui, reading, curve_rows)
     gaps_us = list_gaps_us(view, reading.pair)
     if axis_row > curve_rows:
         _draw_gaps(canvas, axis, ui, sample, gaps_us, range(curve_rows, axis_row))
@@ -87,11 +87,16 @@ def _x_at(axis: TimeAxis, silence_us: Micros) -> int:
     return axis.left_x + min(axis.column_at(silence_us), axis.column_count - 1)
 
 
+def _is_past(view: ClusterView, reading: Reading) -> bool:
+    """Return whether the silence has ended, or the observer has stopped reporting on it."""
+    return bool(reading.ended_us) or view.nodes[reading.pair.observer].process != "up"
+
+
 def _render_title(view: ClusterView, ui: UiState, reading: Reading, width: int) -> Row:
     observer, peer = reading.pair
     verb = "SUSPECTS" if reading.is_suspected else "TRUSTS"
     when = ""
-    if reading.ended_us or view.nodes[observer].process != "up":
+    if _is_past(view, reading):
         verb = "SUSPECTED" if reading.is_suspected else "TRUSTED"
         when = f"  {describe_age(view, reading)}"
     title = ((f"WHY {observer} {verb} {peer}", "heading"), (when, "warn"))
@@ -105,7 +110,7 @@ def _render_title(view: ClusterView, ui: UiState, reading: Reading, width: int) 
     return render_rule(title, width, (caption, ("  ", ""), *key), key)
 
 
-def _draw_phi(canvas: Canvas, axis: TimeAxis, ui: UiState, reading: Reading, row_count: int) -> None:
+def _draw_phi(canvas: Canvas, axis: TimeAxis, view: ClusterView, ui: UiState, reading: Reading, row_count: int) -> None:
     """Draw φ as a function of the silence: bold as far as the silence has come, and faint where it would go on.
 
     The second row is the threshold. The top row stands for any higher value.
@@ -128,7 +133,7 @@ def _draw_phi(canvas: Canvas, axis: TimeAxis, ui: UiState, reading: Reading, row
     tip_y = bottom - heights[end_column]
     canvas.put(axis.left_x + end_column, tip_y, "●", tip_style)
     level = format_phi(sample.phi_tenths_after(reading.silence_us, detector))
-    verb = "reached" if reading.ended_us else "is"
+    verb = "reached" if _is_past(view, reading) else "is"
     canvas.put(axis.left_x + axis.column_count + 1, tip_y, f"{name_phi(ascii=ui.ascii)} {verb} {level}", tip_style)
 
 
@@ -206,8 +211,14 @@ def _label_silence(canvas: Canvas, view: ClusterView, reading: Reading, x: int, 
     if reading.has_uncounted_part and y and canvas.is_blank(x, y - 1, 1):
         canvas.put(x, y, f"{duration(reading.uncounted_us)} not counted", "warn")
         y -= 1
-    verb = "was silent" if reading.ended_us or view.nodes[observer].process != "up" else "silent"
-    canvas.put(x, y, f"{verb} for {duration(reading.length_us)}", "title")
+    length = duration(reading.length_us)
+    if reading.ended_us:
+        text = f"was silent for {length}"
+    elif _is_past(view, reading):
+        text = f"silent {length} by then"
+    else:
+        text = f"silent for {length}"
+    canvas.put(x, y, text, "title")
 
 
 def _draw_lane(canvas: Canvas, axis: TimeAxis, ui: UiState, y: int, reading: Reading, detector: str) -> None:

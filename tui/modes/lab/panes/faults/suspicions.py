@@ -102,7 +102,7 @@ def _name_subjects(view: ClusterView, bars: list[_Bar], *, is_partial: bool) -> 
     limit = _NOTABLE_SHARE_MIN * max(bar.weights.total() for bar in bars)
     main = {subject for bar in bars if bar.weights.total() >= limit for subject in _list_main_subjects(bar)}
     names = [list_nodes(view, main, names_max) for names_max in (_NAMES_MAX, 1)]
-    if main == subjects or len(subjects) <= 2:
+    if len(subjects) <= 2 or 2 * len(main) > len(subjects):  # "mainly" must single out a few
         wordings = [list_nodes(view, subjects, names_max) for names_max in (_NAMES_MAX, 1)]
     else:
         others = count(len(subjects - main), "other")

@@ -91,8 +91,10 @@ def describe_harm(view: ClusterView, harm: Harm) -> str:
     meter = view.impact.meter
     parts = []
     if harm.outage_us:
-        what = "nothing was committed" if meter.reading.source is Source.COMMITS else "no request succeeded"
-        parts.append((harm.outage_us, f"{what} for a total of {duration(harm.outage_us)}"))
+        outage = f"no request succeeded for a total of {duration(harm.outage_us)}"
+        if meter.reading.source is Source.COMMITS:
+            outage = f"nothing was committed for a total of {duration(harm.outage_us)} (sampled twice a second)"
+        parts.append((harm.outage_us, outage))
     if harm.failed:
         parts.append((harm.failing_us, f"{count(harm.failed, 'request')} failed"))
     median = f" (median up to {duration(harm.latency_us)})" if harm.latency_us else ""

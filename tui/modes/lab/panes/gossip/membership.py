@@ -12,7 +12,8 @@ from itertools import groupby
 
 from cluster.core.types import NodeId, node_number, sorted_by_number
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.ground_truth import find_present_truth
+from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
 from tui.state import Row, Span
 from tui.widgets.drawing.rule import render_rule
@@ -20,6 +21,12 @@ from tui.widgets.drawing.spans import count, width_of
 
 _RANGE_LENGTH_MIN = 4  # three names are easier to read than "n1–n3"
 _NAMES_WIDTHS = (60, 30, 20, 12, 0)  # a list of names gets the first of these with which its line fits
+_TRUTHS = {
+    SuspicionCause.CRASHED: ("down", "dead"),
+    SuspicionCause.PARTITIONED: ("cut off", "warn"),
+    SuspicionCause.PAUSED: ("paused", "paused"),
+    SuspicionCause.FALSE: ("but reachable", "bad"),
+}
 
 
 def render_views(view: ClusterView, width: int, height: int, *, offers_matrix: bool = True) -> list[Row]:
@@ -76,14 +83,11 @@ def _judge_peers(view: ClusterView, state: NodeState) -> Iterator[tuple[str, Spa
     suspects = convicted_peers(state)
     separated = _find_cut_off_peers(view, state.node)
     for peer in (each.node for each in state.peer_statuses):
-        verb = "suspect" if peer in suspects else "still trust"
-        process = view.nodes[peer].process
-        if process in ("down", "paused"):
-            yield verb, (process, "dead" if process == "down" else "paused"), peer
-        elif peer in separated:
-            yield verb, ("cut off", "warn"), peer
-        elif peer in suspects:
-            yield verb, ("but reachable", "bad"), peer
+        is_suspected = peer in suspects
+        if not is_suspected and peer not in separated and view.nodes[peer].process in ("up", "starting"):
+            continue
+        cause = find_present_truth(view, state.node, peer).cause
+        yield "suspect" if is_suspected else "still trust", _TRUTHS[cause], peer
 
 
 @lru_cache(maxsize=128)
