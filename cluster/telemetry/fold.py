@@ -30,6 +30,7 @@ from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, 
 from cluster.telemetry.log_entries import with_reported_log, with_truncation
 from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.overload import explain_resignation, with_scheduling_delay, with_unexplained_election
+from cluster.telemetry.own_clock import with_clock_changes
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.request_groups import with_requests, with_strike
@@ -370,7 +371,8 @@ def _on_fault_plan_changed(view: ClusterView, event: events.FaultPlanChanged) ->
     # A plan follows its `FaultBegan`, from which detection times count, as do the story's delays.
     old_id, new_id = (max((link.fault_id for link in plan.links), default=0) for plan in (view.plan, event.plan))
     at_us = view.faults[new_id].fault.at_us if new_id > old_id and new_id in view.faults else event.at_us
-    return with_connectivity(apply_sides(replace(view, plan=event.plan), event.sides), at_us)
+    view = with_clock_changes(replace(view, plan=event.plan), view.plan, event.at_us)
+    return with_connectivity(apply_sides(view, event.sides), at_us)
 
 
 def _on_command_done(view: ClusterView, event: events.CommandDone) -> ClusterView:

@@ -40,6 +40,7 @@ ARCHIVE_BYTES_MAX: Final = 600_000  # a large cluster archives its reports less 
 _ARCHIVED_REPORTS_MAX: Final = 90  # per node: about one for each column of a chart
 ARRIVALS_MAX: Final = 8  # heartbeat arrivals per peer in one report
 NO_HEARTBEAT: Final = -1
+LIMIT_ERROR_MAX_US: Final[Micros] = 5 * MS  # a limit is computed from statistics in whole ms, so it can be this far off
 
 _MILLIS_MAX: Final = 1 << 40  # decades; a larger value means that the report is corrupt
 _Millis = Annotated[int, msgspec.Meta(ge=0, le=_MILLIS_MAX)]
@@ -97,7 +98,15 @@ class PeerSample(msgspec.Struct, frozen=True):
     @property
     def phi_tenths(self) -> int:
         """The active detector's φ in tenths at the time of the report, or -1 before the first heartbeat."""
-        return -1 if self.silence_us == NO_HEARTBEAT else self.phi_tenths_after(self.silence_us)
+        if self.silence_us == NO_HEARTBEAT:
+            return -1
+        # Rounding must not put φ on the other side of the threshold than the observer's own decision.
+        limit_us = self.limit_us()
+        if abs(self.silence_us - limit_us) > LIMIT_ERROR_MAX_US:
+            return self.phi_tenths_after(self.silence_us)
+        if self.alive:
+            return self.phi_tenths_after(min(self.silence_us, limit_us - MS))
+        return self.phi_tenths_after(max(self.silence_us, limit_us + MS))
 
     def phi_tenths_after(self, silence_us: Micros, detector: str = "") -> int:
         """Return the φ in tenths of a detector, by default the active one, after this much silence."""

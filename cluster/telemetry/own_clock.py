@@ -1,32 +1,52 @@
-"""Marks the durations that a node has measured on a faulty clock. After `skew n1 +5s`, it reports 5 s of silence."""
+"""Relates the durations that a node has measured to true time. After `skew n1 +5s`, n1 reports 5 s of silence."""
 
 from __future__ import annotations
 
-from cluster.commands.verbs import CLOCK_FAULTS
-from cluster.core.types import Micros, NodeId
+from msgspec.structs import replace
+
+from cluster.core.types import MS, Micros, NodeId
+from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.view import CLOCK_CHANGES_MAX, ClockChange, ClusterView
+
+_ERROR_MAX_US: Micros = 2 * MS  # nodes round their durations to whole milliseconds
 
 
-def has_wrong_clock(view: ClusterView, node: NodeId, start_us: Micros, end_us: Micros) -> bool:
-    """Return whether the node's clock jumped or drifted between two lab times, so its reading is not true time."""
-    periods = [(past.fault, past.ended_us) for past in view.past_faults]
-    periods += [(active.fault, view.now_us) for active in view.faults.values()]
-    for fault, until_us in periods:
-        if fault.kind not in CLOCK_FAULTS or node not in fault.targets:
+def with_clock_changes(view: ClusterView, before: FaultPlan, at_us: Micros) -> ClusterView:
+    """Record each node's clock that the view's new plan has changed."""
+    old_faults = {fault.node: fault for fault in before.nodes}
+    new_faults = {fault.node: fault for fault in view.plan.nodes}
+    changes = []
+    for node in old_faults | new_faults:
+        old = old_faults.get(node, NodeFault(node))
+        new = new_faults.get(node, NodeFault(node))
+        jump_us = max(0, new.skew_us - old.skew_us)  # a node's timers never run backwards
+        if jump_us or new.drift != old.drift:
+            changes.append(ClockChange(lab_us(view, at_us), node, jump_us, new.drift))
+    if not changes:
+        return view
+    return replace(view, clock_changes=(*view.clock_changes, *changes)[-CLOCK_CHANGES_MAX:])
+
+
+def find_true_start_us(view: ClusterView, node: NodeId, end_us: Micros, measured_us: Micros) -> Micros:
+    """Return the lab time at which a period began that lasted `measured_us` on the node's clock, until `end_us`."""
+    for change in reversed(view.clock_changes):
+        if change.node != node or change.lab_us > end_us:
             continue
-        began_us = lab_us(view, fault.at_us)
-        ended_us = lab_us(view, until_us)
-        if began_us > end_us or ended_us < start_us:
-            continue
-        # A skewed clock measures correctly, except across its jump and across the correction of that.
-        is_corrected = fault.id not in view.faults and ended_us <= end_us
-        if fault.kind == "drift" or began_us >= start_us or is_corrected:
-            return True
-    return False
+        since_change_us = round((end_us - change.lab_us) * change.drift)
+        if measured_us <= since_change_us:
+            return end_us - round(measured_us / change.drift)
+        measured_us = max(0, measured_us - since_change_us - change.jump_us)
+        end_us = change.lab_us
+    return end_us - measured_us
 
 
-def mark_own_clock(view: ClusterView, node: NodeId, at_us: Micros, reported_us: Micros) -> str:
-    """Return the words that follow a duration which `node` reported at `at_us`, or "" if its clock was right."""
-    end_us = lab_us(view, at_us)
-    return " by its clock" if has_wrong_clock(view, node, end_us - reported_us, end_us) else ""
+def is_misread(view: ClusterView, node: NodeId, end_us: Micros, measured_us: Micros) -> bool:
+    """Return whether a clock fault has distorted a duration that the node measured until the lab time `end_us`."""
+    true_us = end_us - find_true_start_us(view, node, end_us, measured_us)
+    return abs(measured_us - true_us) > _ERROR_MAX_US
+
+
+def mark_own_clock(view: ClusterView, node: NodeId, at_us: Micros, measured_us: Micros) -> str:
+    """Return the words that follow a duration which `node` reported at the host time `at_us`, or "" if it is true."""
+    return " by its clock" if is_misread(view, node, lab_us(view, at_us), measured_us) else ""

@@ -16,6 +16,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.events import ShadowSuspicion, SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us, lab_us
 from cluster.telemetry.ground_truth import find_present_truth, find_truth_during, find_truth_since
+from cluster.telemetry.own_clock import find_true_start_us
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause, SuspicionOutcome
 
 _CAUSE_LABELS: dict[str, str] = {SuspicionCause.PAUSED: "paused (alive)", SuspicionCause.DISK: "disk fault"}
@@ -87,7 +88,8 @@ def _find_cause(view: ClusterView, event: SuspicionChanged) -> tuple[SuspicionCa
         truth = find_truth_since(view, *pair, event.previous_probe_us)
     if not truth.outages:  # a node that has just returned can be suspected before its next heartbeat arrives
         end_us = lab_us(view, event.at_us)
-        truth = find_truth_during(view, *pair, end_us - event.silence_us, end_us)
+        start_us = find_true_start_us(view, event.node, end_us, event.silence_us)
+        truth = find_truth_during(view, *pair, start_us, end_us)
     if truth.outages:
         return truth.cause, truth.began_us
     if view.servers and (faulty_us := _disk_faulty_since(view, event)) is not None:

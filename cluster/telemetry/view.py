@@ -62,6 +62,7 @@ TUNINGS_MAX = 64
 UNDOABLE_TUNINGS_MAX = 200
 PROCESS_CHANGES_MAX = 600
 PARTITIONS_MAX = 64
+CLOCK_CHANGES_MAX = 400
 
 
 class Overwrite(msgspec.Struct, frozen=True, array_like=True):
@@ -267,6 +268,15 @@ class ProcessChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
     state: str
 
 
+class ClockChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A node's clock jumped ahead by `jump_us`, and has run at the rate `drift` since."""
+
+    lab_us: Micros
+    node: NodeId
+    jump_us: Micros
+    drift: float
+
+
 class Connectivity(msgspec.Struct, frozen=True, array_like=True):
     """Which nodes cannot reach each other, from `since_us` until that changes.
 
@@ -384,6 +394,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     impact: Impact = Impact()
     older_faults: tuple[PastFault, ...] = ()  # those before `past_faults`, which only the Faults screen needs
     suspicion_history: SuspicionHistory = SuspicionHistory()
+    clock_changes: tuple[ClockChange, ...] = ()
 
     @property
     def has_user_nodes(self) -> bool:

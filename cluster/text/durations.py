@@ -14,16 +14,16 @@ _LONG_MILLISECONDS = re.compile(r"\b(\d{4,}) ms\b")
 _PRECISE_MS_MAX = 10_000  # a fifth digit would be hard to read, and would not fit the columns of tables
 
 
-def round_to_ms(duration_us: int) -> int:
-    return (duration_us + 500) // 1_000
+def round_to_ms(duration_us: float) -> int:
+    return int(duration_us + 500) // 1_000
 
 
-def format_duration(duration_us: int) -> str:
+def format_duration(duration_us: float) -> str:
     """Format a duration as `420 ms`, `3.2 s`, `1:45` or `2:03:10`. A negative duration is `0 ms`."""
     duration_ms = round_to_ms(max(0, duration_us))
     if duration_ms < 1_000:
         return f"{duration_ms} ms"
-    tenths = (duration_us + 50_000) // 100_000
+    tenths = int(duration_us + 50_000) // 100_000
     if tenths < 1_000:
         return f"{tenths // 10}.{tenths % 10} s"
     minutes, seconds = divmod(tenths // 10, 60)  # rounded down, like the clock beside it

@@ -23,6 +23,7 @@ from cluster.telemetry.view import ClusterView, SuspicionCause
 
 PERIODS_MAX = 600  # of each accuracy; minutes of constant flapping, or about 200 separate faults
 _MERGED_US: Micros = 500 * MS  # as long as an interval of the request rate
+_SAME_COMMAND_US: Micros = MS  # the supervisor signals the nodes of one command within this time
 _ACCURACIES = {SuspicionCause.PAUSED: Accuracy.PAUSED, SuspicionCause.FALSE: Accuracy.FALSE}
 _TRUTH_EVENTS = frozenset({events.ProcessChanged, events.FaultPlanChanged, events.NodeForgotten})
 
@@ -75,8 +76,17 @@ def _with_new_truth(view: ClusterView, at_us: Micros) -> SuspicionHistory:
                 counts[accuracy][subject] += 1
     history = replace(view.suspicion_history, current=current)
     for accuracy in Accuracy:
+        history = _without_transient_period(history, accuracy, at_us)
         history = _with_counts(history, accuracy, dict(counts[accuracy]), at_us)
     return history
+
+
+def _without_transient_period(history: SuspicionHistory, accuracy: Accuracy, at_us: Micros) -> SuspicionHistory:
+    """Drop a period that lasted only while one command struck its nodes in turn."""
+    periods = history.periods.get(accuracy, ())
+    if not periods or periods[-1].ended_us or at_us - periods[-1].began_us > _SAME_COMMAND_US:
+        return history
+    return replace(history, periods={**history.periods, accuracy: periods[:-1]})
 
 
 def _is_running(view: ClusterView, node: NodeId) -> bool:

@@ -21,7 +21,7 @@ from cluster.telemetry.bounded import truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.own_clock import has_wrong_clock
+from cluster.telemetry.own_clock import is_misread
 from cluster.telemetry.reach import measure_reach
 from cluster.telemetry.rumours import is_new_rumour
 from cluster.telemetry.run_story import causes
@@ -410,7 +410,7 @@ def _on_clock_gap(event: events.ClockGap, before: ClusterView, view: ClusterView
     began_us = event.at_us - event.gap_us
     is_injected = causes.is_stopped(event.node, [each for each in story.obstacles if each.outlasts(began_us)])
     # A jump of the clock looks like a pause.
-    is_injected |= has_wrong_clock(view, event.node, lab_us(view, began_us), lab_us(view, event.at_us))
+    is_injected |= is_misread(view, event.node, lab_us(view, event.at_us), event.gap_us)
     if is_injected or began_us < story.stalled_us:  # many nodes report the same stall
         return story
     return replace(story, stall_count=story.stall_count + 1, stalled_us=event.at_us)

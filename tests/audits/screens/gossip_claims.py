@@ -257,7 +257,27 @@ def measured_silence(sample, time, observer=None):
     """An observer's own measurement follows its clock, and the run does not record that."""
     observer = observer or sample.source.pair[0]
     has_clock_fault = any(fault.kind in _CLOCK_FAULTS and observer in fault.targets for fault in sample.faults)
+    if was_silent_for(sample, time) or _is_counted_part_of_a_silence(sample, observer, time):
+        return True
+    return None if has_clock_fault else False
+
+
+def was_whole_silence(sample, time):
+    has_clock_fault = any(
+        each.kind in _CLOCK_FAULTS and sample.source.pair[0] in each.targets for each in sample.faults
+    )
     return was_silent_for(sample, time) or (None if has_clock_fault else False)
+
+
+def _is_counted_part_of_a_silence(sample, observer, time):
+    """An observer leaves out its own pauses. Its last report before one is up to a report interval older."""
+    arrivals_us = [at_us for at_us in sample.history.heartbeats_us[sample.source.pair] if at_us <= sample.at_us]
+    time = time._replace(last_digit_us=time.last_digit_us + REPORT_INTERVAL_US)
+    for start_us, end_us in pairwise([*arrivals_us, sample.at_us]):
+        paused_us = sample.history.measure_us(start_us, end_us, lambda moment: observer not in moment.running)
+        if paused_us and time.matches(end_us - start_us - paused_us):
+            return True
+    return False
 
 
 def was_paused_for(sample, time):

@@ -220,7 +220,7 @@ DETECTOR = {
     r"(?<!was )(?<!and )silent for {time}": gossip.is_silent_for,
     r"(?:was|and) silent for {time}(?! by n\d's clock)": gossip.was_silent_for,
     r"silent {time} by then": gossip.was_silent_for,
-    r"Of the {time} of silence": gossip.measured_silence,
+    r"Of the {time} of silence": gossip.was_whole_silence,
     r"{time} not counted": gossip.was_paused_for,
     r"not count {time}: it was paused itself": gossip.was_paused_for,
     r"φ is {number}(?:\.\d|\+)?": gossip.is_level_consistent,

@@ -83,7 +83,7 @@ def test_first_election_of_live_nodes_is_timed_from_their_start() -> None:
         merger.add_reports(node, encode_turn_reports([start, *(note_of(turn, trace) for turn in turns)]))
     merger.merge_until(1 << 60)
     started, *later = trace.turns_of(won.node, won.step)
-    waited_ms = (next(filter(is_election_timeout, later)).at_us - started.at_us) // 1_000 + 2
+    waited_ms = round((next(filter(is_election_timeout, later)).at_us - started.at_us) / 1_000) + 2
     expected = f"{won.node} resets its election timer (expires {waited_ms} ms later): {won.node} starts"
     assert expected in map(render, explain_turn(merged, election_wins(merged)[0]))
 

@@ -83,7 +83,7 @@ def compare_outages(before_ms, after_ms):
     [
         (200, 0, " and no outage"),
         (0, 200, ", and there is an outage of 200 ms"),
-        (1_090, 150, ", and the outage lasts 150 ms instead of 1.0 s"),
+        (1_090, 150, ", and the outage lasts 150 ms instead of 1.1 s"),
         (5_000, 150, ", and the outage lasts 150 ms instead of at least 5.0 s"),
     ],
 )

@@ -202,7 +202,7 @@ def test_outage_that_outlasts_the_comparison_is_a_lower_bound() -> None:
     debugger = open_script("at 0.2 crash all", "at 1 expect leader within 1s")
     answer = ask(debugger, "fault lasts 100ms")
     assert answer.end_us == debugger.run.end_us  # and not at the end of the crash, ten minutes later
-    assert "instead of at least 1.7 s" in answer.sentence
+    assert "instead of at least 1.8 s" in answer.sentence
     assert set(answer.measures[measures.TERM].original) == {1}
     assert debugger.execute("what if").text[0].endswith("crash all, until the run ends")
 

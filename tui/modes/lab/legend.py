@@ -97,7 +97,7 @@ DETECTION_SYMBOLS = [
     Symbol("•", "good", "heartbeat arrival", "*"),
     Symbol("■■", "bad", "the peer is suspected", "##"),
     Symbol("✓ ✗", "text", "the suspicion is right, wrong", "+ X"),
-    Symbol("┏━┛● ╭─╯", "detector.akka", "φ so far, and its course if the silence goes on", "###* .-'"),
+    Symbol("┏━┛● ┌─┘", "detector.akka", "φ so far, and its course if the silence goes on", "###* .-'"),
     Symbol("▁▂▃▄▅▆▇█", "good", "how often a gap between heartbeats had this length", ".:-=+*#@"),
     Symbol("━▶┄┃╎", "detector.akka", "the silence so far, and the detector's limit", "->.|:"),
 ]

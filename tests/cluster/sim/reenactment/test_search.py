@@ -66,7 +66,7 @@ def test_election_after_a_stalled_machine_is_a_difference_that_names_the_stall()
     stall = list_faults(live)[1]
     plan = reenact([each for each in live if each is not stall]).reenactment
     assert plan.fidelity[1].endswith("won term 3. Here, nobody is elected then.")
-    assert f"the machine stalled {stall.targets[0]} for 1000 ms" in plan.fidelity[2]
+    assert f"the machine stalled {stall.targets[0]} for 1.0 s" in plan.fidelity[2]
 
 
 def test_stall_before_the_fault_is_avoided_by_a_later_start():

@@ -72,7 +72,7 @@ def test_report_of_a_passing_run() -> None:
         "fault #1   pause n2, from 1.0 s to 3.0 s",
         "fault #2   crash n3, from 2.0 s to the end",
         "operations 7 ok, 0 failed, 0 unknown, 2 in flight (9 total)",
-        "outages    3 outages, 320 ms in all, the longest 120 ms; responses were slow for 2.9 s",
+        "outages    3 outages, 320 ms in all, the longest 120 ms; responses were slow for 3.0 s",
         "suspicions none",
         "acked      4 acknowledged writes, none lost",
         "history    linearizable",

@@ -44,7 +44,7 @@ def read_lesson(slug, variant):
 
 
 def numbers(text):
-    return [int(each.replace(" ", "")) for each in re.findall(r"\d+(?: \d{3}\b)*", text)]
+    return [int(each.replace(",", "")) for each in re.findall(r"\d+(?:,\d{3}\b)*", text)]
 
 
 def is_excerpt(excerpt, document):

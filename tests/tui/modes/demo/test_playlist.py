@@ -155,7 +155,7 @@ def test_every_caption_is_shown_in_full_at_80_columns(slug):
         for view in views_of(slug, variant)
     }
     for caption in load_incident(slug).spec.demo.captions:
-        pattern = re.escape(caption.text).replace(re.escape("{number}"), r"[\d .]+")
+        pattern = re.escape(caption.text).replace(re.escape("{number}"), r"[\d,.]+")
         assert any(re.fullmatch(pattern, text) for text in shown), caption.text
 
 

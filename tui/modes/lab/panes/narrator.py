@@ -476,7 +476,7 @@ def _narrate_catching_up(view: ClusterView) -> Sentence | None:
     if lag < max(CATCHING_UP_LAG_MIN, commits_per_s):
         return None
     return (
-        f"No active faults. {worst} is catching up: {lag} entries behind leader {leader.node} (term {leader.term}).",
+        f"No active faults. {worst} is catching up: {lag:,} entries behind leader {leader.node} (term {leader.term}).",
         "good",
     )
 

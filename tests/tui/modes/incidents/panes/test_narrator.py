@@ -23,7 +23,7 @@ from tui.modes.incidents.panes.narrator import current_sentence, rows
     [
         ("not run", "No runs yet. Press enter to run both variants, b for broken or c for fixed."),
         ("starting", "The run is starting."),
-        ("going", "Broken run: w1 is paused for 1.2 s of 2.5 s"),
+        ("going", "Broken run: w1 is paused for 1.3 s of 2.5 s"),
         ("over", "Under the same faults, the broken run had 10 violations and the fixed run passed."),
         ("vacuous", "The run is inconclusive."),
         ("error", "without a verdict: payd ended with 1"),
@@ -40,7 +40,7 @@ def test_active_fault_is_narrated_unless_very_short() -> None:
     run = view.runs["broken"]
     late = replace(run.faults[0], duration_ms=700.0)
     assert (
-        "w1 is paused for 1.2 s: behind"
+        "w1 is paused for 1.3 s: behind"
         in current_sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
     )
     restarted = tuple(ObservedFault(0, "kill", "w2", "time", 20.0, run.now_ns) for _ in range(3))

@@ -269,7 +269,7 @@ def test_held_lock_shows_owner_and_age_and_stays_visible() -> None:
     )
     view = replace(OVER, runs={"broken": run}, running_variants=("broken",))
     lines = text_of("broken", view, width=78)
-    assert next(line.split()[1:4] for line in lines if line.startswith(" A7 ")) == ["t6", "3.9", "s"]
+    assert next(line.split()[1:4] for line in lines if line.startswith(" A7 ")) == ["t6", "4.0", "s"]
     assert next(line.split()[1] for line in lines if line.startswith(" A1 ")) == "–"
     assert {line.split()[0] for line in text_of("broken", view, width=78, height=6) if line.startswith(" A")} >= {
         "A2",

@@ -20,6 +20,7 @@ OUTAGES = {
     "partitioned": cut(at(1000), 1, ("n1", "n3"), ("n2",)),
     "false": [],
 }
+STATES = {"crashed": "down", "paused (alive)": "paused", "partitioned": "unreachable"}
 
 
 @pytest.mark.parametrize("label", OUTAGES)
@@ -33,7 +34,7 @@ def test_suspicion_is_labelled_with_its_cause(label):
     assert verdict[label] != "good"
     assert (", detected in 406 ms" in verdict) == (label != "false")
     assert f"suspects n2: {label}" in plain_text.describe_node(view, "n1")
-    sentence = "False suspicion: n2 is running" if label == "false" else f"n2 is {label}"
+    sentence = "False suspicion: n2 is running" if label == "false" else f"n2 is {STATES[label]}"
     assert plain_text.describe_phi_chart(view)[3].startswith(sentence)
     if label != "false":
         assert label.upper() in "".join(lines(chart.rows(view, ui_state(), 78, 16)))

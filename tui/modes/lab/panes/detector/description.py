@@ -12,7 +12,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, latest_sample
-from cluster.telemetry.own_clock import has_wrong_clock
+from cluster.telemetry.own_clock import is_misread
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.advice import Advice, advise
@@ -168,7 +168,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
         lines.append(
             f"{verdict}: φ is {sample.phi_tenths / 10:.1f} and the threshold is {tuning.format_value('threshold')}."
         )
-        is_own_reading = has_wrong_clock(view, observer, sample.lab_us - sample.heartbeat_age_us, sample.lab_us)
+        is_own_reading = is_misread(view, observer, sample.lab_us, sample.heartbeat_age_us)
         clock = f", by {observer}'s clock" if is_own_reading else ""
         lines.append(
             f"The last heartbeat arrived {duration(sample.heartbeat_age_us)} ago{clock}. The mean interval is "

@@ -15,6 +15,7 @@ from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.pair import NodePair
 from tui.modes.lab.panes.detector.reading import (
+    Disturbance,
     Reading,
     choose_phi_detector,
     describe_age,
@@ -56,7 +57,7 @@ def has_active_cause(view: ClusterView, reading: Reading) -> bool:
         return False
     if reading.is_ordinary and _find_bypassed_link(view, reading.pair):
         return True
-    return any(each.is_active for each in list_disturbances(view, reading.pair, *reading.period_us))
+    return any(each.is_active for each in _list_disturbances_of(view, reading))
 
 
 def name_states(reading: Reading) -> str:
@@ -93,7 +94,7 @@ def explain_obstacle(view: ClusterView, reading: Reading) -> str:
 
 def name_disturbances(view: ClusterView, reading: Reading) -> str:
     """Return text such as " under loss all 70%", or "". Of several faults, none is singled out."""
-    disturbances = list_disturbances(view, reading.pair, *reading.period_us)
+    disturbances = _list_disturbances_of(view, reading)
     if not disturbances:
         return ""
     commands = [each.command for each in disturbances]
@@ -107,7 +108,7 @@ def name_disturbances(view: ClusterView, reading: Reading) -> str:
 def explain_uncounted_time(view: ClusterView, reading: Reading) -> str:
     """Say how much of the silence the observer leaves out, and why."""
     observer = reading.pair.observer
-    start_us, _ = reading.period_us
+    start_us = reading.find_start_us(view)
     pauses = [outage for outage in process_outages(view, observer) if outage.kind == "paused"]
     if pauses and lab_us(view, pauses[-1].ended_us or view.now_us) > start_us:
         reason = "it was paused itself"
@@ -118,6 +119,10 @@ def explain_uncounted_time(view: ClusterView, reading: Reading) -> str:
     verb = "did" if reading.ended_us else "does"
     uncounted = duration(reading.uncounted_us)
     return f"Of the {duration(reading.length_us)} of silence, {observer} {verb} not count {uncounted}: {reason}."
+
+
+def _list_disturbances_of(view: ClusterView, reading: Reading) -> list[Disturbance]:
+    return list_disturbances(view, reading.pair, reading.find_start_us(view), reading.end_us)
 
 
 def _explain_ordinary_gap(view: ClusterView, reading: Reading) -> str:

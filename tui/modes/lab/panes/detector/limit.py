@@ -11,13 +11,12 @@ from math import ceil, exp
 
 from cluster.core.types import MS, Micros
 from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
-from cluster.telemetry.own_clock import has_wrong_clock
+from cluster.telemetry.own_clock import is_misread
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.plot import (
     HEAVY_LINE,
     HEAVY_LINE_ASCII,
-    LIGHT_LINE,
     LIGHT_LINE_ASCII,
     TimeAxis,
     draw_column,
@@ -43,6 +42,7 @@ FIXED_ROWS = 5  # the rule, the axis, two lanes and the formula
 _LABEL_WIDTH = 13
 _RESULT_WIDTH = 22
 _CURVE_ROWS_MIN = 4  # zero, halfway, the threshold and beyond it
+_FAINT_LINE = "─│┘┌┐└"  # with square corners, so that the heavy line continues it
 _GAPS_MIN = 10  # fewer gaps have no recognizable shape
 _HEADROOM = 1.2  # the axis goes beyond the longer limit, to leave room for that detector's suspicion
 _SPAN_STEP_US: Micros = 400 * MS  # the scale changes in steps, so that a growing limit visibly moves
@@ -122,17 +122,19 @@ def _draw_phi(canvas: Canvas, axis: TimeAxis, view: ClusterView, ui: UiState, re
     _draw_phi_axis(canvas, axis, ui, sample.tuning.threshold, bottom)
     heights = _list_phi_heights(axis, sample, detector, bottom)
     limit_column = axis.column_at(sample.limit_us(detector))
-    light, heavy = (LIGHT_LINE_ASCII, HEAVY_LINE_ASCII) if ui.ascii else (LIGHT_LINE, HEAVY_LINE)
+    light, heavy = (LIGHT_LINE_ASCII, HEAVY_LINE_ASCII) if ui.ascii else (_FAINT_LINE, HEAVY_LINE)
     draw_curve(canvas, (axis.left_x, bottom), heights[: limit_column + 1], light, "faint")
     if reading.silence_us == NO_HEARTBEAT:
         return
     end_column = _x_at(axis, reading.silence_us) - axis.left_x
     draw_curve(canvas, (axis.left_x, bottom), heights[: end_column + 1], heavy, style)
-    is_over = reading.silence_us >= sample.limit_us(detector)
-    tip_style = "bad" if is_over else f"{style}+bold"
+    phi_tenths = sample.phi_tenths_after(reading.silence_us, detector)
+    if not reading.ended_us and detector == sample.tuning.detector:
+        phi_tenths = sample.phi_tenths  # as in the peer's row
+    tip_style = "bad" if phi_tenths >= 10 * sample.tuning.threshold else f"{style}+bold"
     tip_y = bottom - heights[end_column]
     canvas.put(axis.left_x + end_column, tip_y, "●", tip_style)
-    level = format_phi(sample.phi_tenths_after(reading.silence_us, detector))
+    level = format_phi(phi_tenths)
     verb = "reached" if _is_past(view, reading) else "is"
     canvas.put(axis.left_x + axis.column_count + 1, tip_y, f"{name_phi(ascii=ui.ascii)} {verb} {level}", tip_style)
 
@@ -205,7 +207,7 @@ def _label_silence(canvas: Canvas, view: ClusterView, reading: Reading, x: int, 
     if reading.silence_us == NO_HEARTBEAT:
         canvas.put(x, y, "no heartbeat yet", "title")
         return
-    if has_wrong_clock(view, observer, *reading.period_us):
+    if is_misread(view, observer, reading.end_us, reading.length_us):
         canvas.put(x, y, f"{observer} counted {duration(reading.silence_us)}", "title")
         return
     if reading.has_uncounted_part and y and canvas.is_blank(x, y - 1, 1):

@@ -12,12 +12,12 @@ from typing import NamedTuple
 from cluster.commands import display_command
 from cluster.commands.tuning import Tuning
 from cluster.commands.verbs import CLOCK_FAULTS
-from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.ground_truth import find_present_truth, find_truth_during
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
+from cluster.telemetry.heartbeat_reports import LIMIT_ERROR_MAX_US, NO_HEARTBEAT, PeerSample
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.own_clock import has_wrong_clock
+from cluster.telemetry.own_clock import find_true_start_us, is_misread
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair
 from tui.modes.lab.panes.detector.silences import (
@@ -31,7 +31,6 @@ from tui.widgets.drawing.spans import duration
 
 # The faults that change the gaps between heartbeats, or their measurement, without stopping them.
 _DISTURBING_FAULTS = frozenset({"loss", "slow", "reorder", "throttle", *CLOCK_FAULTS})
-_ROUNDING_US: Micros = 5 * MS  # a limit is computed from statistics in whole ms, so it can be this far off
 
 
 class Reading(NamedTuple):
@@ -71,10 +70,12 @@ class Reading(NamedTuple):
         return self.uncounted_us >= self.sample.tuning.interval_us
 
     @property
-    def period_us(self) -> tuple[Micros, Micros]:
-        """The lab times at which the silence began, and at which it ended or was last reported."""
-        end_us = self.ended_us or self.sample.lab_us
-        return end_us - self.length_us, end_us
+    def end_us(self) -> Micros:
+        """The lab time at which the silence ended, or was last reported."""
+        return self.ended_us or self.sample.lab_us
+
+    def find_start_us(self, view: ClusterView) -> Micros:
+        return find_true_start_us(view, self.pair.observer, self.end_us, self.length_us)
 
     @property
     def is_suspected(self) -> bool:
@@ -82,7 +83,7 @@ class Reading(NamedTuple):
 
     @property
     def is_ordinary(self) -> bool:
-        return self.cause is SuspicionCause.FALSE and not self.suspected_after_us
+        return not self.causes and not self.suspected_after_us
 
 
 class Disturbance(NamedTuple):
@@ -127,7 +128,7 @@ def _select_silence(view: ClusterView, pair: NodePair) -> Reading | None:
         return present
     past = _find_past_silence(view, pair, history)
     since_us = past.ended_us + CONVICTION_DELAY_MAX_US if past else history.samples[0].lab_us
-    return _find_hidden_suspicion(view, present, since_us) or past or present
+    return _find_hidden_suspicion(view, present, history, since_us) or past or present
 
 
 def _find_past_silence(view: ClusterView, pair: NodePair, history: PairHistory) -> Reading | None:
@@ -146,7 +147,9 @@ def _find_past_silence(view: ClusterView, pair: NodePair, history: PairHistory) 
     return None
 
 
-def _find_hidden_suspicion(view: ClusterView, present: Reading, since_us: Micros) -> Reading | None:
+def _find_hidden_suspicion(
+    view: ClusterView, present: Reading, history: PairHistory, since_us: Micros
+) -> Reading | None:
     """Return an ended suspicion that the heartbeat times do not show, as when the observer's clock jumps."""
     sample = present.sample
     verdicts = [each for each in view.verdicts if (each.observer, each.subject) == present.pair]
@@ -155,6 +158,9 @@ def _find_hidden_suspicion(view: ClusterView, present: Reading, since_us: Micros
     began, ended = verdicts[-2:]
     if began.cause is None or lab_us(view, began.at_us) <= since_us or view.tuning_at(began.at_us) != sample.tuning:
         return None
+    earlier = [each for each in history.samples if each.lab_us < lab_us(view, ended.at_us)]
+    if earlier and earlier[-1].silence_us == NO_HEARTBEAT:
+        return None  # the observer had restarted, so it counted from the end of its grace period, and not a silence
     suspected = {sample.tuning.detector: began.silence_us} | _list_reached_limits(sample, ended.silence_us)
     return Reading(present.pair, sample, ended.silence_us, suspected, _list_causes(began), lab_us(view, ended.at_us))
 
@@ -171,7 +177,8 @@ def read_silence(view: ClusterView, pair: NodePair, silence: Silence) -> Reading
     for detector in (choose_phi_detector(sample.tuning), "timeout"):
         if detector in silence.convictions:
             suspected_after_us[detector] = silence.convictions[detector].silence_us
-    start_us = silence.end_us - silence.length_us - silence.segments[-1].uncounted_us
+    sampled_us = silence.length_us + silence.segments[-1].uncounted_us
+    start_us = find_true_start_us(view, pair.observer, silence.end_us, sampled_us)
     # A paused observer receives no heartbeat from any peer, so the unsampled end says nothing about this one.
     causes = find_truth_during(view, *pair, start_us, silence.end_us).causes
     verdict = _find_suspicion(view, pair, start_us, silence.end_us)
@@ -221,7 +228,7 @@ def list_present_causes(view: ClusterView, pair: NodePair, sample: PeerSample) -
     """Return the causes of the current silence. A suspicion outlasts its cause until the next heartbeat arrives."""
     if causes := find_present_truth(view, *pair).causes:
         return causes
-    start_us = sample.lab_us - sample.heartbeat_age_us
+    start_us = find_true_start_us(view, pair.observer, sample.lab_us, sample.heartbeat_age_us)
     if sample.silence_us == NO_HEARTBEAT:
         start_us = lab_us(view, view.nodes[pair.observer].since_us)
     elif sample.alive and not is_late(sample):
@@ -235,7 +242,7 @@ def list_present_causes(view: ClusterView, pair: NodePair, sample: PeerSample) -
 def describe_current_silence(view: ClusterView, observer: NodeId, sample: PeerSample) -> str:
     """Return `silent 11.0 s`, which is true time, or `counted 5.3 s` if only a wrong clock's reading is known."""
     age_us = sample.heartbeat_age_us
-    is_own_reading = has_wrong_clock(view, observer, sample.lab_us - age_us, sample.lab_us)
+    is_own_reading = is_misread(view, observer, sample.lab_us, age_us)
     return f"counted {duration(sample.silence_us)}" if is_own_reading else f"silent {duration(age_us)}"
 
 
@@ -243,12 +250,13 @@ def describe_length(view: ClusterView, reading: Reading) -> str:
     """Return the whole length of the silence, as `3.0 s` or as `8.0 s by n1's clock`."""
     observer = reading.pair.observer
     length = duration(reading.length_us)
-    return f"{length} by {observer}'s clock" if has_wrong_clock(view, observer, *reading.period_us) else length
+    is_own_reading = is_misread(view, observer, reading.end_us, reading.length_us)
+    return f"{length} by {observer}'s clock" if is_own_reading else length
 
 
 def describe_age(view: ClusterView, reading: Reading) -> str:
     """Return how long ago the silence ended or was last reported. Tenths of a second would flicker."""
-    age_us = lab_us(view, view.now_us) - reading.period_us[1]
+    age_us = lab_us(view, view.now_us) - reading.end_us
     return f"{age_us // SECOND} s ago" if age_us >= SECOND else "just now"
 
 
@@ -267,7 +275,7 @@ def is_suspended(view: ClusterView, pair: NodePair, sample: PeerSample) -> bool:
     observer = view.nodes[pair.observer]
     if not sample.alive or sample.silence_us < sample.limit_us() or not observer.last_pause_us:
         return False
-    return find_countdown_us(view, pair) > _ROUNDING_US
+    return find_countdown_us(view, pair) > LIMIT_ERROR_MAX_US
 
 
 def find_countdown_us(view: ClusterView, pair: NodePair) -> Micros:

@@ -22,6 +22,7 @@ from cluster.core.types import MS, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
 from cluster.telemetry.outages import Outage, peer_outages, process_outages
+from cluster.telemetry.own_clock import find_true_start_us
 from cluster.telemetry.view import SUSPICIONS_MAX, ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair
 
@@ -153,7 +154,6 @@ def _clear_spurious_convictions(view: ClusterView, pair: NodePair, silences: lis
     # a heartbeat arrives before the next sample, the pause appears in no sample. `_find_convictions` then overestimates
     # the silence and computes a conviction that never happened.
     is_complete = len(view.verdicts) < SUSPICIONS_MAX
-    known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)
     reported_convictions_us = [
         lab_us(view, verdict.at_us)
         for verdict in view.verdicts
@@ -161,14 +161,15 @@ def _clear_spurious_convictions(view: ClusterView, pair: NodePair, silences: lis
     ]
 
     def is_unconfirmed(silence: Silence) -> bool:
-        return (
-            silence.segments[-1].sample.tuning.detector in silence.convictions
-            and silence.start_us >= known_since_us
-            and all(segment.sample.alive for segment in silence.segments)
-            and not any(
-                silence.start_us < at_us <= silence.end_us + CONVICTION_DELAY_MAX_US
-                for at_us in reported_convictions_us
-            )
+        if silence.segments[-1].sample.tuning.detector not in silence.convictions:
+            return False
+        if not all(segment.sample.alive for segment in silence.segments):
+            return False
+        start_us = find_true_start_us(view, pair.observer, silence.end_us, silence.length_us)
+        if not is_complete and start_us < lab_us(view, view.verdicts[0].at_us):
+            return False  # the view no longer has the verdicts of that time
+        return not any(
+            start_us < at_us <= silence.end_us + CONVICTION_DELAY_MAX_US for at_us in reported_convictions_us
         )
 
     return [silence._replace(convictions={}) if is_unconfirmed(silence) else silence for silence in silences]

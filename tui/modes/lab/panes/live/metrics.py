@@ -189,7 +189,7 @@ def _render_passing_checks(view: ClusterView, ui: UiState, width: int, max_rows:
     parts = ["invariants"] if passing - {*_CLIENT_VISIBLE_CHECKS} else []
     parts += ["linearizable"] if "linearizable" in passing else []
     if "acked" in passing:
-        parts.append(f"{view.acked.acked} writes kept" if view.acked is not None else "no lost writes")
+        parts.append(f"{view.acked.acked:,} writes kept" if view.acked is not None else "no lost writes")
     mark = "ok" if ui.ascii else "✓"
     # No total is shown, because it grows as each check meets its first case.
     total = "all checks pass" if len(passing) == len(view.checks) else "the other checks pass"

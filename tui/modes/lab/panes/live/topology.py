@@ -48,7 +48,7 @@ class LabSceneBuilder(SceneBuilder):
     def _describe_drops(self, side: int) -> str:
         drops = dropped_between_sides(self.view) if is_partitioned(self.view) else {}
         total = sum(number for (sender, _), number in drops.items() if sender == side)
-        return f"{total} messages dropped" if total else ""
+        return f"{total:,} messages dropped" if total else ""
 
     def describe_detector(self) -> Label:
         threshold = f"{self._threshold:g}"

@@ -78,7 +78,7 @@ def test_rumors_are_selected_newest_first():
 @pytest.mark.parametrize(("observer", "hint"), [(False, " Press n to start a rumor."), (True, "")])
 def test_without_a_rumor_the_sentence_predicts_its_spread(observer, hint):
     text = joined_text(description.rows(sample.healthy(), UiState(observer=observer), 120, 2))
-    assert text.strip() == f"Without faults, a rumor should reach 5 nodes in about 55 ms.{hint}"
+    assert text.strip() == f"Without faults, a rumor should reach 5 nodes in about 56 ms.{hint}"
 
 
 def test_curve_of_a_withdrawn_rumor_ends_at_zero():
