@@ -116,7 +116,8 @@ def test_machine_is_not_blamed_for_a_write_that_began_during_a_disk_fault(ended_
 
 @pytest.mark.parametrize(("skewed", "ending"), [("n3", "for 5.0 s by its clock"), ("n1", "for 5.0 s")])
 def test_resignation_after_a_clock_jump_does_not_quote_the_clock_as_true_time(skewed, ending):
-    view = replace(views.healthy(), plan=FaultPlan(nodes=(NodeFault(skewed, skew_us=5 * SECOND),)))
+    plan = FaultPlan(nodes=(NodeFault(skewed, skew_us=5 * SECOND),))
+    view = fold_all(views.healthy(), [e.FaultPlanChanged(NOW, plan, views.healthy().sides)])
     cause = RoleReason(RoleEvent.QUORUM_LOST, duration_ms=5_020)
     view = fold_all(view, [e.RoleReported("n3", NOW + 1, "follower", 8, None, "no quorum for 5020 ms", cause)])
     assert view.leader_terms[-1].reason == f"no quorum {ending}"

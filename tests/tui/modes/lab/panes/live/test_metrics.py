@@ -32,11 +32,11 @@ def test_check_summary_agrees_with_the_summary_bar(width: int, height: int) -> N
     assert total in joined_text(summary_bar.rows(view, UiState(), 120, 1))
     _, found, breakdown = joined_text(metrics.rows(view, UiState(), width, height)).partition(total)
     assert found
-    assert breakdown in ("", ": invariants, linearizable, 1541 writes kept")
+    assert breakdown in ("", ": invariants, linearizable, 1,541 writes kept")
 
 
 def test_passing_summary_excludes_violated_checks() -> None:
-    assert "the other checks pass: invariants, 1541 writes kept" in joined_text(
+    assert "the other checks pass: invariants, 1,541 writes kept" in joined_text(
         metrics.rows(_judged("linearizable", "vote once"), UiState(), 78, 20)
     )
 
@@ -74,7 +74,7 @@ def test_lost_writes_are_the_first_violation() -> None:
 @pytest.mark.parametrize("width", range(31, 70))
 def test_passing_checks_are_not_truncated(width: int) -> None:
     told = " ".join(_told(width=width))
-    assert [word for word in ("1541 writes kept", "linearizable", "invariants") if word not in told] == []
+    assert [word for word in ("1,541 writes kept", "linearizable", "invariants") if word not in told] == []
     assert "…" not in told
 
 
