@@ -158,8 +158,9 @@ class FaultInjector(FaultLifecycle):
         """Send the current fault plan to the nodes and emit `FaultPlanChanged`."""
         plan = self.table.plan()
         self._plan_version = plan.version
+        at_us = now_us()  # before any node can react, so that no effect seems to precede the plan
         self._nodes.set_plan(plan)
-        self._event_hub.emit(FaultPlanChanged(now_us(), plan, partition_sides(plan, self._members.nodes)))
+        self._event_hub.emit(FaultPlanChanged(at_us, plan, partition_sides(plan, self._members.nodes)))
 
     def schedule_expiry(self) -> None:
         """Set the timer for the earliest fault deadline."""
