@@ -68,7 +68,7 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     t.press("n")
     reached = 2 if "n1" in minority else 3  # the rumor starts at the selected node
     screen = t.until(
-        rf"★ n\d leads term \d+ +φ {minority} suspected +◉ rumor 1 reached {reached} of 5 +✓ data safe",
+        rf"★ n\d leads term \d+ +φ {minority} suspected by most +◉ rumor 1 reached {reached} of 5 +✓ data safe",
         f"(○ no rumor.*){{{5 - reached}}}",
         r"\d\d partition n\d,n\d \| rest.*\n(.*├.*\n)*.*[├└] .*s ★ n\d becomes leader",
     )

@@ -90,7 +90,7 @@ SUMMARY_BAR = {
     r"no writes(?:: election needed)?": raft.cannot_commit,
     r"no quorum": raft.has_no_quorum,
     r"φ no suspects": gossip.has_no_suspects,
-    r"φ {peers} suspected": gossip.are_suspected_by_majority,
+    r"φ {peers} suspected(?: by most)?": gossip.are_suspected_by_majority,
     r"φ (?:a minority|{observer}) suspects {peers}": gossip.are_suspected_by_minority,
     r"φ suspects not reported": gossip.has_no_reports,
     r"rumor “deploy” (?:reached|at) {found} of {total}": gossip.count_holders,

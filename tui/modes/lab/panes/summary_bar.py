@@ -84,8 +84,10 @@ def _describe_suspects(view: ClusterView, overview: Overview) -> Label:
     if overview.suspicions is None:
         return Label(("φ suspects not reported", "φ not reported"), "dim")
     if suspects := [view.name_of(node) for node, each in overview.suspicions.items() if each.is_majority]:
-        wordings = (f"φ {_list_nodes(suspects)} suspected", f"φ {count(len(suspects), 'suspect')}")
-        return Label(wordings, "bad")
+        wordings = [f"φ {_list_nodes(suspects)} suspected", f"φ {count(len(suspects), 'suspect')}"]
+        if len(suspects) < len(overview.suspicions):  # the Phi screen may show the minority's other suspects
+            wordings.insert(0, f"{wordings[0]} by most")
+        return Label(tuple(wordings), "bad")
     if not overview.suspicions:
         return Label(("φ no suspects",), "dim")
     peers = _list_nodes([view.name_of(node) for node in overview.suspicions])

@@ -20,6 +20,8 @@ from tui.state import UiState
 FOLLOW_AFTER_END_US: Micros = 15 * SECOND
 # False suspicions can arrive many times a second. The chart follows only the first one in each period of this length.
 SWITCH_PERIOD_US: Micros = 5 * SECOND
+# An outage that has ended stays for this long before an older one that lasts replaces it, so that it can be read.
+_READING_TIME_US: Micros = 10 * SECOND
 _FALSE_SUSPICION_US: Micros = 2 * SECOND  # how long the episode of a false suspicion lasts
 
 
@@ -61,12 +63,15 @@ def most_notable_pair(view: ClusterView) -> NodePair | None:
 
 @memoize_last
 def latest_episode(view: ClusterView) -> Episode | None:
-    """Return the newest outage that still lasts, or else the last outage or a later false suspicion."""
+    """Return the newest outage that lasts or has just ended, or else the last outage or a later false suspicion."""
     outages = (*_latest_process_outages(view), *_latest_partition_outage(view))
     # Following every pause of a stuttering node would switch away from a lasting outage and back, twice a second.
     stuttering = _find_stuttering_nodes(view)
-    lasting = [each for each in outages if not each.ended_us and each.pair.peer not in stuttering]
-    outage = max(lasting or outages, key=lambda each: (not each.ended_us, each.ended_us or each.began_us), default=None)
+    current = [each for each in outages if _is_current(view, each) and each.pair.peer not in stuttering]
+    if any(not each.ended_us for each in current):
+        outage: Episode | None = max(current, key=lambda each: each.began_us)
+    else:
+        outage = max(outages, key=lambda each: (not each.ended_us, each.ended_us or each.began_us), default=None)
     since_us = 0 if outage is None else outage.ended_us + FOLLOW_AFTER_END_US
     false_suspicions = [
         verdict
@@ -82,6 +87,10 @@ def latest_episode(view: ClusterView) -> Episode | None:
         return None
     observer, peer = outage.pair
     return outage._replace(pair=NodePair(observer or default_observer(view, peer), peer))
+
+
+def _is_current(view: ClusterView, outage: Episode) -> bool:
+    return not outage.ended_us or view.now_us - outage.ended_us < _READING_TIME_US
 
 
 def default_observer(view: ClusterView, peer: NodeId) -> NodeId:

@@ -17,9 +17,10 @@ def test_single_node_has_no_pair() -> None:
     assert selected_pair(view_of([], nodes=1), AUTO) is None
 
 
-def test_active_outage_is_preferred_and_seen_from_a_running_node() -> None:
+def test_active_outage_returns_after_a_newer_one_has_been_read() -> None:
     events = [process(1000, "n1", "down"), process(2000, "n3", "paused"), process(3000, "n3", "up")]
-    assert selected_pair(view_of(events), AUTO) == ("n2", "n1")
+    assert selected_pair(view_of([*events, e.SupervisorTick(at(12_900), 0)]), AUTO) == ("n2", "n3")
+    assert selected_pair(view_of([*events, e.SupervisorTick(at(13_000), 0)]), AUTO) == ("n2", "n1")
 
 
 def test_ended_outage_is_followed_until_the_next_episode() -> None:

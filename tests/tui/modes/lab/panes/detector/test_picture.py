@@ -268,9 +268,10 @@ def test_restarted_observer_shows_its_grace_period():
     lab = SimulatedLab(1, nodes=3)
     lab.run("crash n3", 2)
     lab.run("crash n1 for 1s", 2)
-    assert "since its own restart. It counts no silence until its startup grace period" in read_screen(lab)
+    ui = ui_state(screen="detector", observer_node="n1", selected_node="n3")
+    assert "since its own restart. It counts no silence until its startup grace period" in read_screen(lab, ui)
     lab.run("", 3)
-    assert "SUSPECTED ✓ crashed" in read_screen(lab)
+    assert "SUSPECTED ✓ crashed" in read_screen(lab, ui)
 
 
 def test_suspects_come_first_and_every_size_fits():
