@@ -41,7 +41,7 @@ class HeartbeatLog:
                 _round_ms(peer.mean_us),
                 _round_ms(peer.std_us),
                 [_round_ms(now - arrival) for arrival in self._arrivals.get(peer.subject, ())],
-                _round_ms(max(0, peer.heartbeat_age_us - peer.silence_us)),
+                _round_ms(peer.heartbeat_age_us - peer.silence_us) if peer.heartbeat_age_us > peer.silence_us else 0,
             )
             for peer in snapshots
         }
