@@ -67,8 +67,9 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     t.until("✓ QUORUM +3 of 5", "✗ NO QUORUM +2 of 5", r"1 fault\b", r"Network partition\.")
     t.press("n")
     reached = 2 if "n1" in minority else 3  # the rumor starts at the selected node
+    rumor = f"rumor {reached}/5" if columns == 80 else f"rumor 1 reached {reached} of 5"
     screen = t.until(
-        rf"★ n\d leads term \d+ +φ {minority} suspected by most +◉ rumor 1 reached {reached} of 5 +✓ data safe",
+        rf"★ n\d leads term \d+ +φ {minority} suspected by most +◉ {rumor} +✓ data safe",
         f"(○ no rumor.*){{{5 - reached}}}",
         r"\d\d partition n\d,n\d \| rest.*\n(.*├.*\n)*.*[├└] .*s ★ n\d becomes leader",
     )
