@@ -98,7 +98,10 @@ def test_keys_have_visible_effects(terminal: OpenTerminal, columns: int, rows: i
     t.press(*"e", "Space", *"n2", "Enter")
     t.until(r"last isolate n2", r"1 fault\b", "✗ NO QUORUM", "✓ QUORUM +4 of 5")
     t.press("7")
-    t.until("WHY n1 SUSPECTS n2", "SUSPECTED ✓ unreachable", r"true alarms +[1-9]\d* +[1-9]")
+    t.until("WHY n1 SUSPECTS n2", "SUSPECTED ✓ unreachable")
+    if columns == 80:  # a small terminal has the alarms on its third page
+        t.press("Tab", "Tab")
+    t.until(r"true alarms +[1-9]\d* +[1-9]")
     t.press("q", "q")
     assert "over 0" in t.wait_for_exit()
 
