@@ -23,8 +23,12 @@ BlockedPeers = dict[NodeId, frozenset[NodeId]]  # for each node, the peers whose
 
 def list_blocked_links(view: ClusterView) -> list[LinkFault]:
     """Return the links that deliver no message, because of a partition or of total loss."""
-    # TCP retransmits what a server's link loses, so there even total loss only delays it.
     return _list_cuts(view.plan) if view.servers else _list_cuts_and_total_losses(view.plan)
+
+
+def loses_everything(view: ClusterView, link: LinkFault) -> bool:
+    """TCP retransmits what a server's link loses, so there even total loss only delays it."""
+    return link.loss >= 1 and not view.servers
 
 
 @memoize_last

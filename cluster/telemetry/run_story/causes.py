@@ -22,7 +22,7 @@ from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.overload import overload_delay_us
 from cluster.telemetry.quorum import quorum_size, voters_of
-from cluster.telemetry.reachability import find_blocked_peers, find_unreachable
+from cluster.telemetry.reachability import find_blocked_peers, find_unreachable, loses_everything
 from cluster.telemetry.run_story.model import ALONE, ActionKind, EffectKind, EntryId, Obstacle
 from cluster.telemetry.view import ClusterView, Rumour
 
@@ -50,7 +50,11 @@ def apply_plan(obstacle: Obstacle, before: FaultPlan, view: ClusterView) -> Obst
         ends = (link.source, link.target)
         if link.cut and link.fault_id == fault.id:
             blocked.append(link)
-        elif not obstacle.bad_links and _is_much_worse(link, old_links.get(ends, LinkFault(*ends))):
+            continue
+        old_link = old_links.get(ends, LinkFault(*ends))
+        if loses_everything(view, link) and not loses_everything(view, old_link):
+            blocked.append(link)
+        if not obstacle.bad_links and _is_much_worse(link, old_link):
             obstacle = replace(obstacle, bad_links=targets)
     old_nodes = {node.node: node for node in before.nodes}
     for node in view.plan.nodes:
