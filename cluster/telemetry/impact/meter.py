@@ -27,7 +27,9 @@ def take_reading(view: ClusterView, at_us: Micros) -> Reading:
     """Read the best source that the lab has."""
     ops = view.ops
     if ops is None and not view.has_user_nodes:
-        has_leader = any(not term.ended_us for term in view.leader_terms[-1:])
+        # A paused leader stays in office until the others have elected a new one.
+        leaders = [view.nodes.get(term.node) for term in view.leader_terms[-1:] if not term.ended_us]
+        has_leader = any(leader and leader.process != "paused" for leader in leaders)
         pending_us = view.commit_progress.since_us
         is_stalled = bool(pending_us) and lab_duration_us(view, pending_us, at_us) >= _SLOW_MAX_US
         is_blocked = is_stalled or not (has_leader and view.story.has_quorum)
