@@ -112,6 +112,8 @@ def build_server_spec(
             init_timeout_us=ready_timeout_us or file.ready_timeout_us or READY_TIMEOUT_US,
             servers=file,
             has_server_rules=True,
+            has_refined_recovery=True,
+            recovery_min_us=file.longest_within_us,
             allows_external=allow_external,
         ),
     )

@@ -18,6 +18,7 @@ from cluster.server_file.addresses import LOOPBACK, parse_address
 # An action's `{pid}` and `{output}` are known only when it runs. They expand to these, which no argument can contain.
 PID_MARK: Final = "\0<pid>"
 OUTPUT_MARK: Final = "\0<output>"
+_TIMEOUT_EXIT_CODE: Final = 124  # of `timeout`, when it has ended its command
 
 
 class Probe(msgspec.Struct, frozen=True, kw_only=True):
@@ -248,6 +249,10 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         """Return whether it stays down after this exit of its own, without failing the run."""
         return exit_code == 0 and (self.on_exit == "finish" or (self.is_driver and self.on_exit == "fail"))
 
+    def has_reached_time_limit(self, exit_code: int | None) -> bool:
+        """Return whether this exit only ends one round of a driver such as `timeout 3 LOAD`."""
+        return self.is_driver and self.on_exit == "restart" and exit_code == _TIMEOUT_EXIT_CODE
+
     @property
     def is_awaited(self) -> bool:
         """Whether the checks wait for it to finish."""
@@ -326,6 +331,10 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     explore: ExploreOptions = ExploreOptions()
     checks: tuple[Check, ...] = ()
     keeps_request_values: bool = True
+
+    @property
+    def longest_within_us(self) -> Micros:
+        return max((check.within_us for check in self.checks), default=0)
 
     @property
     def is_application(self) -> bool:

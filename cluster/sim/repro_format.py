@@ -32,9 +32,10 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 13: `ProgramSetup.follows_requests`, patterns that end in `returns data`, and the results of an application's requests
 #     and checks. It replaces version 12. The built-in cluster uses it for `Setup.reenactment`, and for the
 #     overrides of `what if`. It also has `ProgramSetup.resolves_names`.
-# 14: the clients of a live lab in the built-in cluster, and `Reenactment.live`.
+# 14: the clients of a live lab in the built-in cluster, and `Reenactment.live`. For programs, it replaces version 13,
+#     and has the options `baseline`, `restarts_drivers`, `has_refined_recovery` and `recovery_min_us`.
 VERSION: Final = 14
-PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13)
+PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13, 14)
 VERSION_WITH_WHAT_IF: Final = 13
 VERSION_WITH_LAB_CLIENTS: Final = 14
 REPRO_BYTES_MAX: Final = 64 * 1024 * 1024

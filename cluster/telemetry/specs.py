@@ -14,6 +14,7 @@ from cluster.core.policy import ClientPolicy, Policy
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.server_file.model import ServerFile
+from cluster.telemetry.activity import Baseline
 
 
 class NodeSpec(msgspec.Struct, frozen=True):
@@ -96,6 +97,12 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     has_server_rules: bool = False
     # Whether the run is a cell of `faultline app`. Its fault then stops the test suites, and excuses a driver's exit.
     is_cell: bool = False
+    baseline: Baseline | None = None  # with which a cell is compared
+    restarts_drivers: bool = True  # if not, a driver stays down once a cell's fault has made it exit
+    # Whether the rules of recovery know a standby, a driver under `timeout`, and a driver that nobody calls. Those of a
+    # repro up to format 13 do not, so that its run ends when it did.
+    has_refined_recovery: bool = False
+    recovery_min_us: Micros = 0  # an application gets at least this long to recover
     opening_fault: str = ""  # an aimed fault that a live lab arms before its drivers can send their first request
 
 

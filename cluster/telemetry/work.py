@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.activity import Activity
 
 KINDS_MAX: Final = 300  # a plain word in a key or a path makes a new kind; a large test suite has about 100
 STRIKES_MAX: Final = 32
@@ -124,16 +125,21 @@ class Work(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         has_met_fault: Whether any real request was sent, or was still waiting, after the first fault had begun.
-        doubt: Qualifies a PASS if recovery is unproven. Only the result of a whole run has it.
+        doubt: Qualifies a PASS if recovery is unproven. Only the result of a whole run has it, and the next two.
+        change: How a cell of `faultline app` has ended unlike its baseline, or "".
+        dropped: The kinds of request that such a cell no longer sends, although it has no change.
     """
 
     kinds: tuple[RequestKind, ...] = ()
     strikes: tuple[StruckRequest, ...] = ()
     stalled: tuple[StalledKind, ...] = ()
     failing: tuple[FailingKind, ...] = ()
+    activities: tuple[Activity, ...] = ()
     has_faults: bool = False
     has_met_fault: bool = False
     doubt: str = ""
+    change: str = ""
+    dropped: tuple[str, ...] = ()
 
     def document(self) -> dict[str, object]:
         """Return the fields of a JSON report."""

@@ -45,7 +45,7 @@ class RealTimeRunner(msgspec.Struct, frozen=True):
 
     def run_cell(self, fault: Fault) -> Run:
         assert self.spec.user_nodes is not None
-        options = replace(self.spec.user_nodes, is_cell=True, opening_fault=fault.command if fault.after else "")
+        options = replace(fault.apply(self.spec.user_nodes), opening_fault=fault.command if fault.after else "")
         return _run(replace(self.spec, user_nodes=options), fault.tail_us, fault)
 
     def continue_run(self, run: Run, check: str) -> LateResult | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple
 
 import msgspec
@@ -11,7 +12,7 @@ from cluster.causes.own.failure_story.driver_stops import Reach, suspect_stops
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, Micros
 from cluster.external.app.runs import Fault, Run, Runner
-from cluster.server_file.model import ServerFile
+from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import UnexpectedExit
 from cluster.telemetry.verdict import Verdict
@@ -26,12 +27,14 @@ class CellResult(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         exited: The drivers that the fault has made exit, and that were restarted.
+        dropped: The kinds of request that a cell which has passed no longer sends.
     """
 
     state: Literal["pass", "fail", "unknown"]
     checks: tuple[str, ...] = ()
     reason: str = ""
     exited: tuple[str, ...] = ()
+    dropped: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
 
 
@@ -42,13 +45,15 @@ class Trial(NamedTuple):
     run: Run | None = None
 
 
-def try_cell(runner: Runner, fault: Fault, *, is_work_endless: bool) -> Trial:
-    """`is_work_endless` means that the baseline's requests continued until the run was ended."""
+def try_cell(runner: Runner, fault: Fault) -> Trial:
     try:
         run = runner.run_cell(fault)
         if _list_blamed_on_stop(run):
             run = runner.run_cell(replace(fault, tail_us=fault.tail_us + _LATER_STOP_US))
-        result = judge_run(runner.file, run, is_work_endless=is_work_endless)
+        result = judge_run(runner.file, run)
+        if result.state == "fail" and (repeater := _find_repeating_driver(runner.file, run)):
+            result, control = _rule_out_restarted_driver(runner, fault, Trial(result, run), repeater)
+            run = control or run
         if result.state == "fail" and any(server.is_suite for server in runner.file.servers):
             result = _rule_out_stopped_suite(runner, fault, result)
     except (EnvironmentFailed, UsageError) as error:  # the other cells may well run
@@ -58,7 +63,7 @@ def try_cell(runner: Runner, fault: Fault, *, is_work_endless: bool) -> Trial:
     return Trial(result, replace(run))  # the copy has none of the cached values, which need not cross to the parent
 
 
-def judge_run(file: ServerFile, run: Run, *, is_work_endless: bool) -> CellResult:
+def judge_run(file: ServerFile, run: Run) -> CellResult:
     violated = list(run.records.violations)
     if run.strike is None:
         reason = "the fault never struck, because its request did not come again"
@@ -79,15 +84,25 @@ def judge_run(file: ServerFile, run: Run, *, is_work_endless: bool) -> CellResul
     elif exited and not file.checks:
         reason = f"{join_words(exited)} exited with an error, and the file has no check that could judge the result"
     else:
-        reason = _doubt_recovery(run, is_work_endless=is_work_endless)
-    notes = run.records.result.notes
-    return CellResult(state="unknown" if reason else "pass", reason=reason, exited=exited, notes=notes)
+        reason = _doubt_recovery(run)
+    result = run.records.result
+    if reason or result.work is None:
+        return CellResult(state="unknown", reason=reason, exited=exited, notes=result.notes)
+    return CellResult(state="pass", exited=exited, dropped=result.work.dropped, notes=result.notes)
 
 
 def _list_exited_drivers(file: ServerFile, run: Run) -> tuple[str, ...]:
-    names = {server.node: server.name for server in file.servers if server.is_driver and not server.is_suite}
-    exits = (event for event in run.records.context if isinstance(event, UnexpectedExit))
-    return tuple(dict.fromkeys(names[each.process] for each in exits if each.process in names and each.exit_code))
+    return tuple(dict.fromkeys(driver.name for driver, _ in _list_driver_errors(file, run)))
+
+
+def _list_driver_errors(file: ServerFile, run: Run) -> Iterator[tuple[Server, UnexpectedExit]]:
+    drivers = {server.node: server for server in file.servers if server.is_driver and not server.is_suite}
+    for event in run.records.context:
+        if not isinstance(event, UnexpectedExit) or event.process not in drivers:
+            continue
+        driver = drivers[event.process]
+        if event.exit_code and not driver.has_reached_time_limit(event.exit_code):
+            yield driver, event
 
 
 def _list_blamed_on_stop(run: Run) -> list[str]:
@@ -100,17 +115,39 @@ def _list_blamed_on_stop(run: Run) -> list[str]:
     return checks
 
 
-def _doubt_recovery(run: Run, *, is_work_endless: bool) -> str:
+def _doubt_recovery(run: Run) -> str:
     """An application that has stopped working passes most checks."""
     work = run.records.result.work
     if work is None:
         return "the run ended before the final checks"
-    if work.doubt:
-        return work.doubt
-    has_worked = any(kind.after for kind in work.kinds if kind.is_from_driver and kind.is_work)
-    if is_work_endless and not has_worked:
-        return "no request succeeded after the fault, although the baseline's continued to its end"
+    return work.change or work.doubt
+
+
+def _find_repeating_driver(file: ServerFile, run: Run) -> str:
+    """Name a driver that, once restarted, has sent a write again for which it already had a good response."""
+    for driver, exit in _list_driver_errors(file, run):
+        writes = [each for each in run.requests if each.source == driver.node and each.may_write]
+        answered = (each for each in writes if 0 < each.ended_us <= exit.at_us)
+        confirmed = {each.text for each in answered if not each.loss and not each.is_error}
+        if any(each.sent_us > exit.at_us and each.text in confirmed for each in writes):
+            return driver.name
     return ""
+
+
+def _rule_out_restarted_driver(runner: Runner, fault: Fault, trial: Trial, driver: str) -> Trial:
+    """A driver that counts its IDs from the start again can fail a check by itself. So try without its restart."""
+    own_checks = {check.name for check in runner.file.checks}
+    if not own_checks.issuperset(trial.result.checks):  # a crash or an outage is no matter of IDs
+        return trial
+    control = runner.run_cell(replace(fault, restarts_drivers=False))
+    result = judge_run(runner.file, control)
+    if checks := tuple(check for check in trial.result.checks if check in result.checks):
+        return Trial(replace(result, checks=checks), control)  # its findings are free of the driver's repetitions
+    reason = (
+        f"{display_check(trial.result.checks[0])} fails only if faultline restarts {driver}, which then repeats its "
+        f"earlier requests; let {driver} continue after an error, or use new IDs after each start"
+    )
+    return Trial(CellResult(state="unknown", reason=reason, exited=trial.result.exited))
 
 
 def _rule_out_stopped_suite(runner: Runner, fault: Fault, result: CellResult) -> CellResult:

@@ -7,14 +7,17 @@ from functools import cached_property
 from typing import Protocol
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Diagnosis, LateResult
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.server_file.model import ServerFile
+from cluster.telemetry.activity import Baseline
 from cluster.telemetry.events import CheckStatusChanged, Event, FaultBegan
 from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.traffic import PHASE_RUNNING, PhaseChanged, RequestRecord
 from cluster.telemetry.verdict import Verdict
 
@@ -25,7 +28,8 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         after: The pattern at which it is aimed, or "" if it begins at `at_us`.
         at_us: When the baseline reached that point, counted from the start of the work.
-        tail_us: How long the work continues after the fault has ended.
+        tail_us: How long the work continues at least, after the fault has ended.
+        baseline, restarts_drivers: See `UserNodeOptions`.
     """
 
     verb: str
@@ -34,6 +38,12 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True):
     at_us: Micros
     for_us: Micros = 0
     tail_us: Micros
+    baseline: Baseline | None = None
+    restarts_drivers: bool = True
+
+    def apply(self, options: UserNodeOptions) -> UserNodeOptions:
+        """Return the options of this fault's cell."""
+        return replace(options, is_cell=True, baseline=self.baseline, restarts_drivers=self.restarts_drivers)
 
     @property
     def command(self) -> str:
@@ -108,7 +118,7 @@ class Runner(Protocol):
     def run_cell(self, fault: Fault) -> Run: ...
 
     def continue_run(self, run: Run, check: str) -> LateResult | None:
-        """Return whether a check with `within` would have passed later, or None if that cannot be found out."""
+        """Return whether `recovery`, or a check with `within`, would have passed later. None means unknown."""
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         """Return the suffix and the contents of the file that keeps a failed run."""

@@ -5,23 +5,30 @@ A cell is thus the same as the baseline until its fault strikes.
 
 from __future__ import annotations
 
+from typing import Final
+
 import msgspec
 from msgspec.structs import replace
 
 from cluster.causes.own.diagnosis import Diagnosis, LateResult
+from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.external.app.runs import Fault, Run
 from cluster.external.sim.driver import record_into, run_program
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.external.sim.repros.repro import Program, ProgramRepro
+from cluster.external.sim.run.outcome import ProgramOutcome, TurnWatcher
 from cluster.external.sim.run.signature import sign
 from cluster.external.sim.search import lateness
 from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.events import Event
+from cluster.telemetry.events import Event, FaultEnded
 from cluster.telemetry.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.telemetry.work import StalledKind
+
+_PATIENCE_US: Final[Micros] = 330 * SECOND  # few circuit breakers and backoffs wait for more than five minutes
 
 
 class SimulatedRunner(msgspec.Struct, frozen=True):
@@ -36,7 +43,7 @@ class SimulatedRunner(msgspec.Struct, frozen=True):
         setup = self._build_setup(fault.work_us)
         armed_s = 0 if fault.after else fault.at_us / SECOND
         line = f"at {armed_s:.10g} {fault.command}"
-        return self._run(replace(setup, script=(line,), options=replace(setup.options, is_cell=True)))
+        return self._run(replace(setup, script=(line,), options=fault.apply(setup.options)))
 
     def _build_plan(self, work_us: Micros | None = None, faults: str | None = None) -> SweepPlan:
         options = add_servers(UserNodeOptions(command=()), self.file)
@@ -45,18 +52,38 @@ class SimulatedRunner(msgspec.Struct, frozen=True):
     def _build_setup(self, work_us: Micros) -> ProgramSetup:
         return choose_setup(self._build_plan(work_us, "none"), self.seed)
 
-    def _run(self, setup: ProgramSetup) -> Run:
+    def _run(self, setup: ProgramSetup, watch: TurnWatcher | None = None) -> Run:
         check_setup(setup)
         items: list[Event | HistoryLine] = []
-        outcome = run_program(self.program.launcher, setup, record_into(items))
+        outcome = run_program(self.program.launcher, setup, record_into(items), watch=watch)
         reason = outcome.undecided.evidence if outcome.undecided else outcome.reason
         return Run(items=items, verdict=outcome.verdict, reason=reason, outcome=outcome)
 
     def continue_run(self, run: Run, check: str) -> LateResult | None:
         assert run.outcome is not None
+        detail = run.records.violations[check].detail
+        if detail and detail.stalled:
+            return self._await_recovery(run.outcome, detail.stalled)
         launcher = self.program.launcher
         late = lateness.continue_run(launcher, run.outcome, check, lateness.QUICK_TURNS_MAX, lambda *_: None)
         return late and replace(late, is_budget_spent=False)  # a table has no room for that in every story
+
+    def _await_recovery(self, outcome: ProgramOutcome, stalled: StalledKind) -> LateResult | None:
+        """Repeat a run with far more patience, and return when the dead kind of request succeeds again, if it does."""
+        options = outcome.setup.options
+        options = replace(options, recovery_min_us=options.recovery_min_us + _PATIENCE_US)
+        watch = lateness.limit_turns(outcome, lateness.QUICK_TURNS_MAX)
+        try:
+            longer = self._run(replace(outcome.setup, options=options), watch)
+        except (EnvironmentFailed, UsageError):  # a rare task that cannot be simulated must not cost the report
+            return None
+        healed_us = max(each.at_us for each in longer.records.context if isinstance(each, FaultEnded))
+        for request in longer.requests:
+            is_same_kind = ((request.source, request.target), request.shape) == (stalled.nodes, stalled.kind.shape)
+            has_succeeded = request.ended_us and not request.loss and not request.is_error
+            if is_same_kind and has_succeeded and request.sent_us > healed_us:
+                return LateResult(request.ended_us - healed_us)
+        return None
 
     def encode_failure(self, run: Run, diagnosis: Diagnosis) -> tuple[str, bytes]:
         outcome = run.outcome

@@ -16,6 +16,7 @@ import msgspec
 from cluster.causes.own.diagnosis import Diagnosis
 from cluster.causes.own.failure_story.builder import build_failure_story
 from cluster.causes.own.failure_story.model import FailureStory
+from cluster.causes.own.failure_story.recovery import advise_on_outage
 from cluster.causes.own.failure_story.request_ids import has_id
 from cluster.causes.own.failure_story.request_wording import abridge, describe_fate
 from cluster.external.app.comparison import NO_DIFFERENCE, Comparison, Difference, Kind, select_writes
@@ -69,6 +70,9 @@ def tell_story(file: ServerFile, baseline: Run, cell: Cell, run: Run, diagnosis:
     if status.detail and status.detail.hint:  # how to allow an exit
         advice += (f"Hint: {status.detail.hint}.",)
     lines = tuple(teller.list_lines())
+    if status.detail and status.detail.stalled:
+        lines += tuple(Line("added", line.text) for line in story.lines if line.is_final)
+        advice += (advise_on_outage(diagnosis.late),)
     has_named_difference = any(has_id(line.text, story.followed_id) for line in lines if line.mark != "same")
     clarity = sum((teller.has_struck_trail, has_named_difference))
     return CellStory(story.headline, lines, advice, is_draining, clarity, teller.list_repeated())

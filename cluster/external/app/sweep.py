@@ -19,10 +19,12 @@ from cluster.external.app.results import Trial, try_cell
 from cluster.external.app.runs import Fault, Run, Runner
 from cluster.external.app.story import CellStory, Line, tell_story
 from cluster.external.app.table import Failure, Table
+from cluster.external.application.habits import learn_habits, list_silent_workers
 from cluster.server_file.model import ServerFile
 from cluster.sweep.engines import Chunk, Engine
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.verdict import RunVerdict, Verdict
+from cluster.telemetry.work import Work
 
 WORK_US: Final[Micros] = 10 * SECOND  # a task that runs every 5 s is seen, and one request a second is enough work
 PAUSE_US: Final[Micros] = 35 * SECOND  # just over the commonest lease
@@ -152,14 +154,15 @@ class TableSweep:
 
     def _fill(self, baseline: Run) -> None:
         table = self.table
-        has_drivers = any(server.is_driver for server in table.file.servers)
-        is_work_endless = bool(baseline.records.driver_stops) or not has_drivers
+        work = baseline.records.result.work or Work()
+        habits = learn_habits(table.file.servers, work, baseline.began_us, baseline.ended_us)
+        table.silences = list_silent_workers(table.file.servers, work, baseline.ended_us)
         self.activity = ""
         self._on_change(self)
         self._cells_began_s = time.monotonic()
 
         def plan_chunk(cell: Cell) -> Chunk:
-            return partial(_try_cell, self._runner, cell.fault, is_work_endless=is_work_endless), 0, 0
+            return partial(_try_cell, self._runner, replace(cell.fault, baseline=habits)), 0, 0
 
         chunks = self._engine(map(plan_chunk, table.cells))
         try:
@@ -191,10 +194,11 @@ class TableSweep:
                 self._save(failure, run, diagnosis)
 
     def _test_lateness(self, baseline: Run) -> None:
-        """Add to each example's story whether its work is lost, or only late."""
+        """Add to each example's story whether its work is lost or its outage lasts, or whether it is only late."""
         for failure, run in self._examples.items():
-            output = run.records.violations[failure.check].output
-            if output is None or not output.within_us:
+            status = run.records.violations[failure.check]
+            is_outage = status.detail and status.detail.stalled
+            if not is_outage and not (status.output and status.output.within_us):
                 continue
             self.activity = f"testing whether {failure.check} would pass later"
             self._on_change(self)
@@ -218,8 +222,8 @@ def _estimate_cost_us(cell: Cell) -> Micros:
     return cell.fault.work_us + _START_COST_US
 
 
-def _try_cell(runner: Runner, fault: Fault, _seed: int, *, is_work_endless: bool) -> Trial:
-    return try_cell(runner, fault, is_work_endless=is_work_endless)
+def _try_cell(runner: Runner, fault: Fault, _seed: int) -> Trial:
+    return try_cell(runner, fault)
 
 
 def _diagnose(run: Run, check: str) -> Diagnosis:

@@ -43,6 +43,7 @@ class Table:
         stop: The verdict of a table that ended before its cells, or before all of them had run.
         baseline_story: Why the baseline has failed a check, if it has.
         remarks: The notes and warnings of the baseline, and those about the table itself.
+        silences: The workers that stopped in the middle of the baseline, and for how long each was silent.
     """
 
     file: ServerFile
@@ -53,6 +54,7 @@ class Table:
     stop: RunVerdict | None = None
     baseline_story: CellStory | None = None
     remarks: list[str] = field(default_factory=list)
+    silences: list[tuple[str, Micros]] = field(default_factory=list)
 
     @property
     def cells(self) -> tuple[Cell, ...]:

@@ -8,7 +8,8 @@ Real time and simulation both report facts here, and carry out the decisions. Th
    pattern (see `patterns`).
 4. If a program exits, `exits` decides whether it has failed, has finished, or starts again.
 5. All faults are healed, and `ending` takes the last steps. The drivers keep running until `recovery` has decided
-   whether the requests in `stalls` succeed again. Then they are stopped, and the checks run for the last time.
+   whether the requests in `stalls` succeed again. In a cell of `faultline app`, they also run until the `activity` of
+   each program matches its `habits`. Then they are stopped, and the checks run for the last time.
 6. If no check has failed, `evidence` decides whether the run has earned its PASS, and says what it has not shown.
 
 A *kind* of request is one shape (see `cluster.net.decoding`), from the programs of one `[server.NAME]` table to those

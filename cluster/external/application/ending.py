@@ -8,9 +8,12 @@ from typing import Final, NamedTuple
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.application.exits import ExitPolicy
 from cluster.external.application.faults import AFTERMATH_US, FaultHistory
+from cluster.external.application.habits import Comparison
 from cluster.external.application.recovery import Recovery
 from cluster.external.protocol.control import Problem, ProblemKind
 from cluster.server_file.model import Server
+from cluster.telemetry.activity import Baseline
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.work import Work
 
 # The harm of a fault often follows its end: a resumed worker writes, or a driver retries. Drivers run so much longer.
@@ -44,19 +47,23 @@ class Ending:
 
     Attributes:
         notes, doubt: See `Recovery`.
+        change, dropped: See `Work`.
         broken_driver: Describes a driver that fails every time, or is "".
     """
 
     def __init__(
-        self, servers: Sequence[Server], faults: FaultHistory, exits: ExitPolicy, ready_timeout_us: Micros
+        self, servers: Sequence[Server], faults: FaultHistory, exits: ExitPolicy, options: UserNodeOptions
     ) -> None:
         self._servers = servers
         self._drivers = [server for server in servers if server.is_driver]
         self._faults = faults
         self._exits = exits
-        self._ready_timeout_us = ready_timeout_us
+        self._options = options
+        self._ready_timeout_us = options.init_timeout_us
         self.notes: list[str] = []
         self.doubt = ""
+        self.change = ""
+        self.dropped: tuple[str, ...] = ()
         self.broken_driver = ""
 
     def list_steps(self, runtime: Runtime, *, is_old_repro: bool = False) -> Iterator[Wait]:
@@ -82,35 +89,68 @@ class Ending:
         yield Wait(self._ready_timeout_us, runtime.are_ready)
 
     def _await_requests(self, runtime: Runtime) -> Iterator[Wait]:
-        """Keep the drivers running until each stalled kind of request works again, is given up, or is dead."""
+        """Keep the drivers running until each stalled kind of request works again, is given up, or is dead.
+
+        A cell also waits until the application works as it did in the baseline.
+        """
         self._exits.is_recovering = True
-        recovery = self._assess(runtime)
-        reason = recovery.explain_wait()
-        while recovery.explain_wait():
-            yield Wait(_POLL_US, reason=reason)
-            recovery = self._assess(runtime)
+        first_reason = ""  # a reason that counted down would make an event of each poll
+        while True:
+            work = runtime.read_work()
+            recovery = self._assess(runtime, work)
+            comparison = self._compare(runtime, work)
+            reason = recovery.explain_wait() or self._explain_comparing(runtime, recovery, comparison)
+            if not reason:
+                break
+            first_reason = first_reason or reason
+            yield Wait(_POLL_US, reason=first_reason)
         self._exits.is_recovering = False
         if problem := recovery.find_problem():
             runtime.report(problem)
+            return
+        self.notes = recovery.list_notes()
+        self.doubt = recovery.describe_doubt()
+        if change := comparison.find_change():
+            self.change = change.text
         else:
-            self.notes = recovery.list_notes()
-            self.doubt = recovery.describe_doubt()
+            self.dropped = tuple(comparison.list_dropped())
 
-    def _assess(self, runtime: Runtime) -> Recovery:
+    def _assess(self, runtime: Runtime, work: Work) -> Recovery:
         return Recovery(
-            runtime.read_work(),
+            work,
             self._faults,
             runtime.now_us(),
-            self._ready_timeout_us,
+            self._options,
             finished=self._exits.list_ended_tables(),
-            stopped=self._find_stopped(runtime),
+            stopped=self._find_stopped(runtime, work),
         )
 
-    def _find_stopped(self, runtime: Runtime) -> str:
+    @property
+    def _baseline(self) -> Baseline:
+        """A cell whose fault has never struck needs no comparison."""
+        return (self._faults.has_begun and self._options.baseline) or Baseline()
+
+    def _compare(self, runtime: Runtime, work: Work) -> Comparison:
+        return Comparison(self._baseline, work, self._faults, runtime.now_us(), self._exits.list_ended_tables())
+
+    def _explain_comparing(self, runtime: Runtime, recovery: Recovery, comparison: Comparison) -> str:
+        """Return why a cell must go on, or "". An application that recovers at the last moment still gets its trial."""
+        trial_us = self._baseline.trial_us
+        if recovery.find_problem() or recovery.remaining_us + trial_us <= 0:
+            return ""
+        change = comparison.find_change()
+        is_on_trial = self._faults.to_lab_us(runtime.now_us()) < self._faults.healed_us + trial_us
+        must_wait = not change.is_final if change else bool(trial_us) and is_on_trial
+        return "waiting for the application to work as it did without faults" if must_wait else ""
+
+    def _find_stopped(self, runtime: Runtime, work: Work) -> str:
         """Name a program that stays down, although requests may need it."""
+        called = {kind.target for kind in work.kinds}
         for server in self._servers:
             may_end = server.is_driver or self._exits.has_finished(server.node)
-            is_unneeded = may_end and not server.ports  # a driver can be called too, as for a webhook
+            # A driver can be called too, as for a webhook.
+            is_called = server.group in called if self._options.has_refined_recovery else server.ports
+            is_unneeded = may_end and not is_called
             if not is_unneeded and not server.is_attached and runtime.stays_down(server.node):
                 return server.name
         return ""

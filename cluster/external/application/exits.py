@@ -10,10 +10,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.external.application.faults import FaultHistory
 from cluster.server_file.model import Server
 from cluster.telemetry.events import ProcessChanged, UnexpectedExit
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.phrases import format_count
 
 RESTART_DELAY_US: Final[Micros] = SECOND
@@ -60,12 +63,12 @@ class ExitPolicy:
     """
 
     def __init__(
-        self, servers: Sequence[Server], faults: FaultHistory, *, is_application: bool, is_cell: bool = False
+        self, servers: Sequence[Server], faults: FaultHistory, options: UserNodeOptions, *, is_application: bool
     ) -> None:
         self._servers = {server.node: server for server in servers}
         self._faults = faults
         self._is_application = is_application
-        self._is_cell = is_cell
+        self._options = options
         self.is_recovering = False
         self._drivers = {server.node: _Driver(server.name) for server in servers if server.is_driver}
         self._ended: dict[NodeId, str] = {}  # why each program stays down: "fail" or "finish"
@@ -123,9 +126,11 @@ class ExitPolicy:
 
     def _decide_for_driver(self, server: Server, exit: UnexpectedExit) -> ExitDecision:
         """A driver's error may be a failed assertion, so no fault excuses it, except in a cell."""
+        if server.has_reached_time_limit(exit.exit_code) and self._options.has_refined_recovery:
+            exit = replace(exit, exit_code=0)
         self._end_life(self._drivers[server.node], exit)
-        if self._is_cell and self._faults.has_begun and exit.exit_code:
-            if server.is_suite:  # it was about to be killed
+        if self._options.is_cell and self._faults.has_begun and exit.exit_code:
+            if server.is_suite or not self._options.restarts_drivers:  # a suite was about to be killed
                 return ExitDecision("finish")
             self._supervised[server.name] += 1
             return ExitDecision("restart")

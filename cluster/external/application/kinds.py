@@ -49,7 +49,7 @@ class Aftermath:
         return self.refusals + self.failures + self.timeouts + self.failed_connections
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class KindState:
     counts: RequestKind
     blocks: Blocking
@@ -65,6 +65,8 @@ class KindState:
     was_held: bool = False  # whether one of them had no response, until its timeout or that fault
     failures_before: int = 0  # in a row, until the first fault
     failures_in_a_row: int = 0  # since the last success, without those of the requests that a fault has met
+    has_recurred: bool = False  # whether it has succeeded twice without a fault in between
+    was_timing_out: bool = False  # whether its callers were already giving up on it when the first fault began
     has_met_fault: bool = False
     has_found_data: bool = False
     has_found_nothing: bool = False

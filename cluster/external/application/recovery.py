@@ -13,6 +13,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.external.application.faults import FaultHistory
 from cluster.external.application.kinds import RECURRING_MIN
 from cluster.external.protocol.control import Problem, ProblemKind
+from cluster.telemetry.specs import UserNodeOptions
 from cluster.telemetry.violations import ViolationDetail
 from cluster.telemetry.work import FailingKind, StalledKind, Work
 from cluster.text.phrases import format_count
@@ -52,7 +53,7 @@ class Recovery:
         work: Work,
         faults: FaultHistory,
         now_us: Micros,
-        ready_timeout_us: Micros,
+        options: UserNodeOptions,
         *,
         finished: set[str],
         stopped: str,
@@ -60,11 +61,14 @@ class Recovery:
         self._faults = faults
         self._finished = finished
         self._waited_us = self._since_healed_us(now_us)
-        self._allowed_us = allow_recovery_us(ready_timeout_us, faults.longest_us)
+        usual_us = allow_recovery_us(options.init_timeout_us, faults.longest_us)
+        self._allowed_us = max(usual_us, min(options.recovery_min_us, WAIT_MAX_US))
         self._excuse = self._find_excuse(stopped)
         self._stalled = sorted(work.stalled, key=_rank)
         # As when one of two replicas is broken. A correct server can also shed load, so this only gets a note.
-        self._relapsing = [kind for kind in work.kinds if kind.is_from_driver and kind.relapses >= RECURRING_MIN]
+        # A cell has the better test: whether the failures end.
+        relapsing = [kind for kind in work.kinds if kind.is_from_driver and kind.relapses >= RECURRING_MIN]
+        self._relapsing = [] if options.baseline else relapsing
         # As when a server breaks before any fault, or soon after it has recovered. This also only gets a note.
         stalled_kinds = [each.kind for each in work.stalled]
         self._failing = sorted((each for each in work.failing if each.kind not in stalled_kinds), key=_rank)
@@ -80,13 +84,17 @@ class Recovery:
             return f"the exit of {stopped}"
         return "so long a fault or `ready_timeout`" if self._allowed_us > WAIT_MAX_US else ""
 
+    @property
+    def remaining_us(self) -> Micros:
+        """How much longer the application may take to recover. It is negative once that time has passed."""
+        return self._allowed_us - self._waited_us
+
     def explain_wait(self) -> str:
         """Return why the run must wait longer, or "" if it can end."""
         undecided = next(filter(self._is_undecided, self._stalled), None)
-        remaining_us = self._allowed_us - self._waited_us
-        if undecided is None or self._excuse or remaining_us <= 0:
+        if undecided is None or self._excuse or self.remaining_us <= 0:
             return ""
-        return f"waiting up to {remaining_us / SECOND:.0f} s for {undecided.kind.describe()} to succeed again"
+        return f"waiting up to {self.remaining_us / SECOND:.0f} s for {undecided.kind.describe()} to succeed again"
 
     def _is_undecided(self, stalled: StalledKind) -> bool:
         """Return whether its caller is probably still trying, and has had no answer."""

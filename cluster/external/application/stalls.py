@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from operator import attrgetter
 from typing import Final
 
@@ -11,13 +11,40 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
 from cluster.external.application.kinds import RECURRING_MIN, KindState, generalize
-from cluster.telemetry.work import FailingKind, StalledKind
+from cluster.telemetry.work import NO_RESPONSE, FailingKind, StalledKind
 
 _BLOCKED_US: Final[Micros] = 10 * SECOND  # longer than a broken server usually takes to return its error
 _FAILING_MIN: Final = 5  # fewer failures in a row can be chance, or a pool's stale connections
 
 
-def list_stalled(kinds: Sequence[KindState], now_us: Micros) -> tuple[StalledKind, ...]:
+def list_standbys(kinds: Sequence[KindState]) -> list[KindState]:
+    """Find the requests for a lock, on which a standby times out for as long as the holder keeps working.
+
+    A lock is granted once, and again only because of a fault. An ordinary request that hangs has succeeded more often.
+    """
+    standbys = []
+    for kind in kinds:
+        is_waiting = kind.waiting or kind.error == NO_RESPONSE
+        is_like_lock = not kind.has_recurred or kind.was_timing_out
+        if kind.counts.succeeded and is_waiting and is_like_lock and _is_holder_working(kind, kinds):
+            standbys.append(kind)
+    return standbys
+
+
+def _is_holder_working(lock: KindState, kinds: Sequence[KindState]) -> bool:
+    """The holder may be another thread, another instance, or a program of another table that has taken the lock."""
+    request = (lock.counts.target, lock.counts.shape)
+    grants = [kind for kind in kinds if (kind.counts.target, kind.counts.shape) == request and kind.counts.succeeded]
+    latest = max(grants, key=attrgetter("last_success_us"))
+    for kind in kinds:
+        is_holders_work = kind.counts.is_work and kind.counts.caller == latest.counts.caller
+        has_worked_since = kind.last_success_us > latest.last_success_us
+        if is_holders_work and has_worked_since and (kind.counts.after or not lock.has_met_fault):
+            return True
+    return False
+
+
+def list_stalled(kinds: Sequence[KindState], standbys: Container[KindState], now_us: Micros) -> tuple[StalledKind, ...]:
     # After a failover, the former leader may fail for good what another server now handles.
     served = set()
     for counts in (kind.counts for kind in kinds if kind.counts.after):
@@ -29,17 +56,22 @@ def list_stalled(kinds: Sequence[KindState], now_us: Micros) -> tuple[StalledKin
         counts = kind.counts
         # No fault is to blame for a kind that had already stopped working.
         was_working = counts.succeeded and kind.failures_before < RECURRING_MIN
-        if was_working and counts.purpose != "handshake" and (counts.caller, counts.shape) not in served:
-            stalled.append(_describe(kind, now_us, is_poll=_is_blocking(kind, kinds)))
+        if not was_working or counts.purpose == "handshake" or (counts.caller, counts.shape) in served:
+            continue
+        described = _describe(kind, now_us, is_poll=kind in standbys or _is_blocking(kind, kinds))
+        if kind in standbys and kind.was_held:  # it waited without any fault too, so its timeouts need no note
+            described = replace(described, poll_timeouts=0)
+        stalled.append(described)
     return tuple(stalled)
 
 
-def list_failing(kinds: Sequence[KindState]) -> tuple[FailingKind, ...]:
+def list_failing(kinds: Sequence[KindState], standbys: Container[KindState]) -> tuple[FailingKind, ...]:
     """Find the work that has stopped succeeding, whether or not a fault is to blame."""
     failing = []
     for kind in kinds:
         failures = kind.failures_in_a_row + kind.aftermath.failed_connections
-        if kind.counts.is_work and kind.counts.succeeded and failures >= _FAILING_MIN:
+        is_standby = kind in standbys and not kind.has_recurred
+        if kind.counts.is_work and kind.counts.succeeded and failures >= _FAILING_MIN and not is_standby:
             failing.append(FailingKind(kind=kind.copy_counts(), failures=failures, error=kind.error))
     return tuple(failing)
 

@@ -15,9 +15,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import MS, Micros
+from cluster.external.application.activity import ActivityTally
 from cluster.external.application.faults import FaultHistory
 from cluster.external.application.kinds import Aftermath, Attempt, KindState, Route, generalize
-from cluster.external.application.stalls import list_failing, list_stalled
+from cluster.external.application.stalls import list_failing, list_stalled, list_standbys
 from cluster.net.decoding.model import LOGIN, Blocking, Request, RequestEvent
 from cluster.server_file.model import Server
 from cluster.telemetry.events import FaultBegan, FaultEnded
@@ -40,18 +41,22 @@ _TIMEOUT_MIN_US: Final[Micros] = 200 * MS
 _LONG_POLL_MIN_US: Final[Micros] = 100 * MS  # on one machine, a server that has the answer takes far less time
 _GENERAL_KINDS_MAX: Final = 100  # one for each command that an application uses
 _NO_CONNECTION: Final = "no connection"
+_SUCCESS: Final = "success"  # the status of any good response but HTTP's
 
 
 class WorkTally:
-    """It counts the requests that are sent while `is_counting` is set."""
+    """It counts the requests that are sent while `is_counting` is set. Only an old repro unsets `knows_standbys`."""
 
-    def __init__(self, servers: Sequence[Server]) -> None:
+    def __init__(self, servers: Sequence[Server], *, knows_standbys: bool = True) -> None:
         self.is_counting = False
+        self._knows_standbys = knows_standbys
         self._tables = {server.node: server.group for server in servers}
         # Workers poll and send heartbeats even if no driver ever reaches the application.
         drivers = [server.node for server in servers if server.is_driver]
         self._drivers = {ALL_CLIENTS, *(drivers or self._tables)}
+        self._has_drivers = bool(drivers)
         self._faults = FaultHistory()
+        self._activities = ActivityTally()
         self._kinds: dict[tuple[str, str, str, Purpose], KindState] = {}
         self._last_served: dict[Route, KindState] = {}
         self._strikes: list[tuple[Attempt, StruckRequest]] = []
@@ -61,8 +66,10 @@ class WorkTally:
         self._faults.handle_event(event)
         if not self._faults.is_active:
             return
+        self._activities.forget_results()
         for kind in self._kinds.values():
             if is_first:
+                kind.was_timing_out = kind.error == NO_RESPONSE
                 kind.was_held |= any(event.at_us - each.sent_us >= _LONG_POLL_MIN_US for each in kind.waiting)
             kind.counts.after = 0
             kind.counts.relapses = 0
@@ -102,6 +109,7 @@ class WorkTally:
         kind.has_met_fault |= self._faults.has_begun
         attempt = Attempt(kind, route, now_us)
         kind.waiting[attempt] = None
+        self._activities.count_try(kind.counts, now_us)
         return attempt
 
     def respond(self, attempt: Attempt, event: RequestEvent, now_us: Micros) -> None:
@@ -115,6 +123,7 @@ class WorkTally:
             attempt.is_empty = event.outcome == "empty"
             kind.has_found_nothing |= attempt.is_empty
             kind.has_found_data |= event.outcome == "ok"
+        self._follow_activity(kind, attempt, event, now_us)
         if event.is_error:
             if event.kind == "answered" and self._end(attempt, now_us):
                 self._count_rejection(kind, attempt, event, now_us)
@@ -126,11 +135,33 @@ class WorkTally:
             attempt.is_lost = False
             kind.counts.unread += 1
 
+    def _follow_activity(self, kind: KindState, attempt: Attempt, event: RequestEvent, now_us: Micros) -> None:
+        is_drivers = self._has_drivers and kind.counts.is_from_driver
+        if not attempt.is_counted and (event.kind == "answered" or not event.is_error):
+            has_own_status = event.is_error or event.kind == "responding"
+            status = event.status if has_own_status else _SUCCESS
+            self._count_result(kind, attempt, status, now_us, is_failure=event.outcome == "failed")
+            if is_drivers and not event.is_error:
+                self._activities.count_success(kind.counts, now_us)
+        # Only the end of a response shows whether a worker's poll has found anything.
+        if not is_drivers and event.kind == "answered" and not event.is_error:
+            is_idle = attempt.is_empty and kind.has_found_data
+            if not is_idle and not attempt.is_lost:
+                self._activities.count_success(kind.counts, now_us)
+
+    def _count_result(
+        self, kind: KindState, attempt: Attempt, status: str, now_us: Micros, *, is_failure: bool = False
+    ) -> None:
+        is_calm = self._faults.is_calm_since(attempt.sent_us)
+        self._activities.count_result(kind.counts, status, now_us, is_failure=is_failure, is_calm=is_calm)
+
     def count_reply(self, route: Route, purpose: Purpose, now_us: Micros) -> None:
         """Count data that has followed the caller's, and that is the result of no decoded request."""
         attempt = self._begin(route, f"{purpose} data", purpose, "no", now_us)
         if attempt.kind and self._end(attempt, now_us):
             self._count_success(attempt.kind, attempt, now_us)
+            self._count_result(attempt.kind, attempt, _SUCCESS, now_us)
+            self._activities.count_success(attempt.kind.counts, now_us)
 
     def lose(self, attempt: Attempt, now_us: Micros) -> None:
         """Count a request whose connection has broken."""
@@ -138,6 +169,7 @@ class WorkTally:
             attempt.is_lost = True
             self._count_error(attempt.kind, NO_RESPONSE, NO_RESPONSE)
             self._count_failure(attempt.kind, attempt.sent_us, now_us)
+            self._count_result(attempt.kind, attempt, NO_RESPONSE, now_us, is_failure=True)
 
     def abandon(self, attempt: Attempt, now_us: Micros) -> None:
         """Count a request for which its caller no longer waits."""
@@ -147,6 +179,7 @@ class WorkTally:
         elif self._end(attempt, now_us):
             attempt.is_lost = True
             self._count_error(kind, NO_RESPONSE, NO_RESPONSE)
+            self._count_result(kind, attempt, NO_RESPONSE, now_us, is_failure=kind.blocks == "no" and kind.has_recurred)
             kind.failed_us = now_us
             kind.was_held |= not self._faults.has_begun
             if self._faults.is_after(attempt.sent_us):
@@ -163,6 +196,7 @@ class WorkTally:
         """Without a connection, no request is seen. Presume that it was of the kind that this route served last."""
         if self.is_counting and (kind := self._last_served.get(route)):
             kind.error = error
+            self._activities.count_try(kind.counts, now_us)
             kind.has_met_fault |= self._faults.has_begun
             kind.aftermath.unconnected_us = now_us
             if self._faults.is_calm_since(now_us):
@@ -193,6 +227,7 @@ class WorkTally:
         elif self._faults.is_after(attempt.sent_us):
             kind.counts.after += 1
         kind.route = attempt.route
+        kind.has_recurred |= bool(kind.last_success_us) and self._faults.is_calm_since(kind.last_success_us)
         kind.first_success_us = kind.first_success_us or now_us
         kind.last_success_us = now_us
         kind.error = ""
@@ -244,11 +279,14 @@ class WorkTally:
         strikes = []
         for attempt, struck in self._strikes:
             strikes.append(replace(struck, is_empty_poll=attempt.is_empty and attempt.is_poll))
+        standbys = list_standbys(kinds) if self._knows_standbys else []
+        waiting = [kind.counts for kind in kinds if kind.waiting and kind.blocks != "no"]
         return Work(
             kinds=tuple(kind.copy_counts() for kind in kinds),
             strikes=tuple(dict.fromkeys(strikes)),
-            stalled=list_stalled(kinds, now_us) if self._faults.has_begun else (),
-            failing=list_failing(kinds),
+            stalled=list_stalled(kinds, standbys, now_us) if self._faults.has_begun else (),
+            failing=list_failing(kinds, standbys),
+            activities=self._activities.summarize(waiting, now_us),
             has_faults=self._faults.has_begun,
             has_met_fault=any(kind.has_met_fault for kind in working),
         )

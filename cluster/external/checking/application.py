@@ -32,8 +32,8 @@ class ApplicationCheck:
         self._faults = faults
         self._is_simulated = is_simulated
         self._kind = kind_of(options.servers)
-        self.exits = ExitPolicy(servers, faults, is_application=self._kind.is_application, is_cell=options.is_cell)
-        self.ending = Ending(servers, faults, self.exits, options.init_timeout_us)
+        self.exits = ExitPolicy(servers, faults, options, is_application=self._kind.is_application)
+        self.ending = Ending(servers, faults, self.exits, options)
         self.work = Work()
 
     def record_work(self, work: Work) -> None:
@@ -52,7 +52,8 @@ class ApplicationCheck:
     def summarize_work(self) -> Work | None:
         if not self._kind.is_application:
             return None
-        return replace(self.work, doubt=self.ending.doubt)
+        ending = self.ending
+        return replace(self.work, doubt=ending.doubt, change=ending.change, dropped=ending.dropped)
 
     def _collect_evidence(self, traffic: TrafficCounted) -> Evidence:
         return Evidence(

@@ -23,7 +23,7 @@ def build_document(table: Table, page: str, *, is_real_time: bool) -> dict[str, 
         "cells": [_document_cell(table, cell) for cell in table.cells],
         "failures": [_document_failure(failure) for failure in table.failures],
         "not_tried": wording.list_untried(table) if plan else [],
-        "notes": table.remarks,
+        "notes": [*wording.list_silences(table), *table.remarks],
         "page": page,
     }
 
@@ -43,6 +43,7 @@ def _document_cell(table: Table, cell: Cell) -> dict[str, object]:
         "failed_checks": list(result.checks) if result else [],
         "failures": table.list_letters(cell),
         "exited_drivers": list(result.exited) if result else [],
+        "dropped_requests": list(result.dropped) if result else [],
         "notes": list(result.notes) if result else [],
     }
 

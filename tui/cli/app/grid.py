@@ -20,7 +20,7 @@ PASSED: Final = "✓"
 FAILED: Final = "✖"
 UNKNOWN: Final = "?"
 WAITING: Final = "·"
-DRIVER_EXITED: Final = "*"
+REMARK: Final = "*"
 
 _ROUTE_CELLS_MAX: Final = 24
 _LABEL_CELLS_MIN: Final = 12
@@ -62,7 +62,7 @@ def choose_mark(table: Table, cells: Sequence[Cell]) -> str:
         return UNKNOWN
     if len(results) < len(cells):
         return WAITING
-    return PASSED + DRIVER_EXITED if any(result.exited for result in results) else PASSED
+    return PASSED + REMARK if any(result.exited or result.dropped for result in results) else PASSED
 
 
 def list_headings(table: Table) -> list[tuple[str, str]]:

@@ -10,11 +10,11 @@ from urllib.parse import quote
 
 from cluster.external.app.story import CellStory
 from cluster.external.app.table import Failure, Table
-from cluster.text.phrases import format_count, join_words
+from cluster.text.phrases import format_count
 from tui.browser.run_page.page import escape_text, render_document
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
-from tui.cli.app.grid import DRIVER_EXITED, FAILED, PASSED, UNKNOWN, WAITING, list_grid_rows, list_headings
+from tui.cli.app.grid import FAILED, PASSED, REMARK, UNKNOWN, WAITING, list_grid_rows, list_headings
 
 _MARK_STYLES: Final = {PASSED: "leader", FAILED: "fail", UNKNOWN: "fault", WAITING: "faint"}
 _LINE_STYLES: Final = {"same": "", "fault": "fault", "added": "ok", "missing": "info"}
@@ -66,8 +66,8 @@ class _TablePage:
             yield f"<tr><td>{self.escape(row.route)}</td><td>{name}</td>{marks}</tr>"
         yield "</table></div>"
         legend = f"{PASSED} passes, {FAILED} breaks a check, {UNKNOWN} has no result, and {WAITING} did not run."
-        if drivers := wording.list_exited_drivers(self._table):
-            legend += f" With {DRIVER_EXITED}, the fault made {join_words(drivers, 'or')} exit, and it was restarted."
+        if remarks := wording.list_remarks_on_passes(self._table):
+            legend += f" With {REMARK}, {'; or '.join(remarks)}."
         if any(len(cell.row.shapes) > 1 for cell in self._table.cells):
             legend += f" {wording.STATEMENTS_LEGEND}"
         yield f'<p class="summary">{self.escape(legend)}</p>'

@@ -10,12 +10,11 @@ from cluster.external.app.story import CellStory
 from cluster.external.app.table import Failure, Table
 from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.verdict import Verdict
-from cluster.text.phrases import join_words
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
-from tui.cli.app.grid import DRIVER_EXITED, FAILED, PASSED, UNKNOWN, WAITING, format_grid
+from tui.cli.app.grid import FAILED, PASSED, REMARK, UNKNOWN, WAITING, format_grid
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row
@@ -153,8 +152,8 @@ class _Report:
 
     def list_remarks(self, *, has_details: bool) -> Iterator[Row]:
         table = self._table
-        if drivers := wording.list_exited_drivers(table):
-            yield PASSED + DRIVER_EXITED, f"the fault made {join_words(drivers, 'or')} exit, and it was restarted"
+        for remark in wording.list_remarks_on_passes(table):
+            yield PASSED + REMARK, remark
         for remark in table.remarks:
             yield "note", remark
         for cell, result in table.results.items() if has_details else ():

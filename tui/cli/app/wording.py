@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Final
 
+from cluster.core.types import SECOND
 from cluster.external.app.plan import Cell
 from cluster.external.app.story import Mark
 from cluster.external.app.table import Failure, Table
@@ -28,10 +29,11 @@ def describe_baseline(table: Table) -> str:
     requests = format_count(table.plan.request_count, "request")
     kinds = format_count(table.plan.kind_count, "kind")
     checks = table.file.checks
+    silences = "".join(f" But {text}." for text in list_silences(table))
     if not checks:
-        return f"Without faults: {requests} of {kinds}. The file has no check."
+        return f"Without faults: {requests} of {kinds}. The file has no check.{silences}"
     result = "the check passes" if len(checks) == 1 else f"all {len(checks)} checks pass"
-    return f"Without faults: {requests} of {kinds}, and {result}."
+    return f"Without faults: {requests} of {kinds}, and {result}.{silences}"
 
 
 def describe_failure(failure: Failure) -> str:
@@ -50,10 +52,25 @@ def group_unknown(table: Table) -> dict[str, list[Cell]]:
     return cells
 
 
-def list_exited_drivers(table: Table) -> list[str]:
-    """Return the drivers that a fault has made exit, in a cell that has passed."""
-    names = (name for cell in table.list_cells("pass") for name in table.results[cell].exited)
-    return list(dict.fromkeys(names))
+def list_remarks_on_passes(table: Table) -> list[str]:
+    """Say what has happened in the cells that have passed with a remark."""
+    results = [table.results[cell] for cell in table.list_cells("pass")]
+    remarks = []
+    if drivers := list(dict.fromkeys(name for result in results for name in result.exited)):
+        remarks.append(f"the fault made {join_words(drivers, 'or')} exit, and it was restarted")
+    if kinds := list(dict.fromkeys(kind for result in results for kind in result.dropped)):
+        others = f" (and {format_count(len(kinds) - 1, 'other kind')})" if kinds[1:] else ""
+        remarks.append(f"{kinds[0]}{others} was no longer sent when the run ended, but the rest worked as before")
+    return remarks
+
+
+def list_silences(table: Table) -> list[str]:
+    """Point out the workers that the baseline itself has seen stop. A cell cannot expect more of them."""
+    texts = []
+    for worker, silent_us in table.silences:
+        silence = f"{worker} fell silent for the last {silent_us // SECOND} s of the run without faults"
+        texts.append(f"{silence}; unless its work was done, it is broken")
+    return texts
 
 
 def list_omissions(table: Table) -> list[str]:

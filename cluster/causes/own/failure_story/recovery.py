@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from cluster.causes.own.diagnosis import LateResult
 from cluster.causes.own.failure_story.model import FailureStory, StoryLine
 from cluster.causes.own.failure_story.processes import quote_log
 from cluster.causes.own.failure_story.records import StoryRecords
@@ -25,8 +26,20 @@ def describe_dead_kind(
     text = f"{subject} still fails, {waited_s} s after the last fault: {stalled.error}"
     failure = StoryLine(status.at_us, "check", nodes, text, is_wrong=True, is_final=True)
     headline = f"The application did not recover: {kind.shape} keeps failing."
-    remark = "Hint: if it is only slow to recover, raise ready_timeout."
-    return FailureStory(status.check_name, headline, (success, *_quote_error(records, stalled), failure), remark)
+    lines = (success, *_quote_error(records, stalled), failure)
+    return FailureStory(status.check_name, headline, lines, advise_on_outage())
+
+
+def advise_on_outage(late: LateResult | None = None) -> str:
+    """`late` says when the application recovers if the run continues."""
+    if late is None:
+        return "Hint: if it is only slow to recover, raise ready_timeout, or a check's `within`."
+    after_s = late.after_us // SECOND
+    minutes = after_s // 60 + 1
+    return (
+        f"If this run continues, it recovers {after_s} s after the fault. "
+        f'If that is soon enough, set within = "{minutes}min" in a check.'
+    )
 
 
 def _quote_error(records: StoryRecords, stalled: StalledKind) -> list[StoryLine]:

@@ -54,7 +54,7 @@ from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import decode_text
 
 _FORMAT = "faultline repro 9"
-_NEWEST_FORMAT = "faultline repro 13"
+_NEWEST_FORMAT = "faultline repro 14"
 _ITEMS_PER_FRAME = 64
 
 

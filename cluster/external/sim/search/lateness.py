@@ -22,10 +22,8 @@ TURNS_MAX: Final = 150_000
 QUICK_TURNS_MAX: Final = 30_000
 
 
-def continue_run(
-    launcher: Launcher, outcome: ProgramOutcome, check: str, turns_max: int, progress: TurnWatcher
-) -> LateResult | None:
-    """Repeat a run, and go on for up to `turns_max` turns. Return None if no further attempt had a result."""
+def limit_turns(outcome: ProgramOutcome, turns_max: int, progress: TurnWatcher = lambda *_: None) -> TurnWatcher:
+    """Return a watcher that stops a rerun of `outcome` after `turns_max` further turns."""
     turns = itertools.count()
 
     def watch(now_us: Micros, node: NodeId, turn: Turn) -> None:
@@ -33,10 +31,17 @@ def continue_run(
         if next(turns) > outcome.turns + turns_max:
             raise RunStopped("the budget is spent", CUT_SHORT)
 
+    return watch
+
+
+def continue_run(
+    launcher: Launcher, outcome: ProgramOutcome, check: str, turns_max: int, progress: TurnWatcher
+) -> LateResult | None:
+    """Repeat a run, and go on for up to `turns_max` turns. Return None if no further attempt had a result."""
     overtime = Overtime(check)
     token = OVERTIME.set(overtime)
     try:
-        longer = run_program(launcher, outcome.setup, watch=watch)
+        longer = run_program(launcher, outcome.setup, watch=limit_turns(outcome, turns_max, progress))
     except (EnvironmentFailed, UsageError):  # a rare task that cannot be simulated must not cost the report
         return overtime.result
     finally:

@@ -53,7 +53,15 @@ def add_servers(options: UserNodeOptions, file: ServerFile, ready_timeout_us: Mi
         has_private_networks=True,
     )
     timeout_us = ready_timeout_us or file.ready_timeout_us or READY_TIMEOUT_US
-    return replace(options, workload=file.workload, init_timeout_us=timeout_us, servers=outline, has_server_rules=True)
+    return replace(
+        options,
+        workload=file.workload,
+        init_timeout_us=timeout_us,
+        servers=outline,
+        has_server_rules=True,
+        has_refined_recovery=True,
+        recovery_min_us=file.longest_within_us,
+    )
 
 
 def outline_servers(file: ServerFile) -> tuple[Server, ...]:

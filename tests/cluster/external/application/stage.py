@@ -12,12 +12,13 @@ from cluster.external.application.requests import RequestLog
 from cluster.external.application.work import WorkTally
 from cluster.server_file.model import Server
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged, UnexpectedExit
+from cluster.telemetry.specs import UserNodeOptions
 
 API, STANDBY, WORKER, USER = "n1", "n2", "n3", "n4"
 
 
 class Stage:
-    def __init__(self, on_exit="fail", is_old_repro=False, driver_ports=()):
+    def __init__(self, on_exit="fail", is_old_repro=False, driver_ports=(), **options):
         servers = [
             Server(node=API, name="api", group="api", command=()),
             Server(node=STANDBY, name="standby", group="standby", command=()),
@@ -32,8 +33,10 @@ class Stage:
         self.log = RequestLog(self.tally, is_recording=False, keeps_values=True, passwords=())
         self.aims = Aims(self.tally, is_old_repro=is_old_repro)
         self.faults = FaultHistory()
-        self.exits = ExitPolicy(servers, self.faults, is_application=True)
-        self.ending = Ending(servers, self.faults, self.exits, 30 * SECOND)
+        options = UserNodeOptions(command=(), init_timeout_us=30 * SECOND, **{"has_refined_recovery": True, **options})
+        self.servers = servers
+        self.exits = ExitPolicy(servers, self.faults, options, is_application=True)
+        self.ending = Ending(servers, self.faults, self.exits, options)
         self.down = set()
         self.problems = []
         self.struck = []
