@@ -53,6 +53,23 @@ def run_desk(port, depot):
     serve(port, respond)
 
 
+def run_breaker(port, depot):
+    """A desk that drops every request for 100 s after an error."""
+    closed_until_s = 0.0
+
+    def respond(*words):
+        nonlocal closed_until_s
+        if time.monotonic() < closed_until_s:
+            raise ConnectionError
+        try:
+            return call(depot, "/" + "/".join(words))
+        except OSError:
+            closed_until_s = time.monotonic() + 100
+            raise
+
+    serve(port, respond)
+
+
 def run_suite(desk):
     for parcel in range(100, 110):
         try:
@@ -62,19 +79,31 @@ def run_suite(desk):
 
 
 def run_customer(depot, manner):
-    """A `fragile` one exits with an error at its first failed request, and a `quitting` one with 0."""
+    """A `fragile` one exits with an error at its first failed request, and a `quitting` one with 0.
+
+    A `stubborn` one goes on. So does a `patient` one, which also sends data that is not HTTP.
+    """
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     for parcel in itertools.count(100):
         try:
             call(depot, f"/add/letters/L{parcel}")
         except OSError:
-            if manner != "patient":
+            if manner in ("fragile", "quitting"):
                 sys.exit(int(manner == "fragile"))
         if manner == "patient":
             with suppress(OSError), socket.create_connection(("127.0.0.1", int(depot))) as connection:
                 connection.sendall(b"\x16\x03\x01 not HTTP\r\n")
                 connection.recv(100)
         time.sleep(0.1)  # allow(sleep): paces the application's requests
+
+
+def run_van(depot):
+    """Its loop ends at its first failed request, but its process stays up."""
+    with suppress(OSError):
+        for parcel in itertools.count(100):
+            call(depot, f"/add/deliveries/D{parcel}")
+            time.sleep(0.1)  # allow(sleep): paces the application's requests
+    signal.pause()
 
 
 def audit(folder, name):
@@ -86,5 +115,13 @@ def audit(folder, name):
 
 
 if __name__ == "__main__":
-    roles = {"depot": run_depot, "desk": run_desk, "suite": run_suite, "customer": run_customer, "audit": audit}
+    roles = {
+        "depot": run_depot,
+        "desk": run_desk,
+        "breaker": run_breaker,
+        "suite": run_suite,
+        "customer": run_customer,
+        "van": run_van,
+        "audit": audit,
+    }
     roles[sys.argv[1]](*sys.argv[2:])

@@ -59,7 +59,8 @@ def list_stalled(kinds: Sequence[KindState], standbys: Container[KindState], now
         if not was_working or counts.purpose == "handshake" or (counts.caller, counts.shape) in served:
             continue
         described = _describe(kind, now_us, is_poll=kind in standbys or _is_blocking(kind, kinds))
-        if kind in standbys and kind.was_held:  # it waited without any fault too, so its timeouts need no note
+        # If it has also waited without a fault, or has been granted despite one, its timeouts need no note.
+        if kind in standbys and (kind.was_held or counts.succeeded > counts.before):
             described = replace(described, poll_timeouts=0)
         stalled.append(described)
     return tuple(stalled)

@@ -18,15 +18,13 @@ from tests.cluster.external.app.traffic import DB, FILE, USER, Traffic
 
 UNCHECKED_FILE = replace(FILE, checks=())
 RECOVERED = RequestKind(caller="user", target="db", shape="RPUSH orders", succeeded=11, before=10, after=1)
-STALLED = replace(RECOVERED, succeeded=10, after=0)
 PASSED = CellResult(state="pass")
 NO_CHECK = "user exited with an error, and the file has no check that could judge the result"
-NO_SUCCESS = "no request succeeded after the fault, although the baseline's continued to its end"
 
 
-def build_run(kinds, *events):
+def build_run(kinds, *events, change=""):
     crash = FaultBegan(SECOND, 1, "crash", f"crash {DB}", "crash", (DB,), 0, "script")
-    result = RunChecked(3 * SECOND, work=Work(kinds=tuple(kinds)))
+    result = RunChecked(3 * SECOND, work=Work(kinds=tuple(kinds), change=change))
     return Run(items=[crash, *events, result], verdict=Verdict.PASS, reason="")
 
 
@@ -42,21 +40,12 @@ def build_run(kinds, *events):
 )
 def test_driver_that_exits_with_an_error_passes_only_if_the_file_has_a_check(file, exit_code, expected):
     driver_exit = UnexpectedExit(2 * SECOND, USER, 0, "", "", exit_code, (), crashed=bool(exit_code))
-    assert judge_run(file, build_run([RECOVERED], driver_exit), is_work_endless=True) == expected
+    assert judge_run(file, build_run([RECOVERED], driver_exit)) == expected
 
 
-@pytest.mark.parametrize(
-    "other",
-    [
-        pytest.param(replace(RECOVERED, shape="PING", purpose="routine"), id="health check"),
-        pytest.param(replace(RECOVERED, caller="worker", is_from_driver=False), id="worker's request"),
-    ],
-)
-def test_endless_work_passes_only_if_a_real_request_of_a_driver_succeeds_after_the_fault(other):
-    stalled = build_run([STALLED, other])
-    assert judge_run(FILE, stalled, is_work_endless=True) == CellResult(state="unknown", reason=NO_SUCCESS)
-    assert judge_run(FILE, stalled, is_work_endless=False) == PASSED
-    assert judge_run(FILE, build_run([RECOVERED, other]), is_work_endless=True) == PASSED
+def test_cell_that_ends_unlike_the_baseline_proves_nothing():
+    run = build_run([RECOVERED], change="worker is still silent")
+    assert judge_run(FILE, run) == CellResult(state="unknown", reason="worker is still silent")
 
 
 def sweep(doubt):

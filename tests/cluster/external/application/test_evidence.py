@@ -112,7 +112,7 @@ def test_random_fault_after_the_last_request_still_tests_a_workload():
     assert stage.weigh(has_workload=False).find_vacuity().reason.startswith("every fault came after the last request")
 
 
-@pytest.mark.parametrize(("later_status", "is_broken"), [(1, True), (0, False), (None, False)])
+@pytest.mark.parametrize(("later_status", "is_broken"), [(1, True), (0, False), (124, False), (None, False)])
 def test_driver_is_broken_only_if_it_also_fails_without_a_fault(later_status, is_broken):
     stage = Stage(on_exit="restart")
     stage.start()

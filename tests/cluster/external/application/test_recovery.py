@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from cluster.core.types import SECOND
 from tests.cluster.external.application.stage import STANDBY, USER, WORKER, Stage
 from tests.cluster.net.decoding.conversations import READY, STARTUP, pg, pg_error, resp
 
@@ -87,6 +88,58 @@ def test_wait_outlasts_a_callers_backoff(times_s):
             stage.http(ORDER, 500)
 
     assert stage.end(drive)
+
+
+@pytest.mark.parametrize(("recovery_s", "is_dead"), [(500, False), (700, True)])
+def test_wait_is_as_long_as_a_checks_within(recovery_s, is_dead):
+    stage = Stage(recovery_min_us=600 * SECOND)
+    stage.http(ORDER, 200, count=12)
+    stage.fault()
+    assert bool(stage.end(lambda: stage.http(ORDER, 200 if stage.since_fault_s > recovery_s else 503))) == is_dead
+
+
+@pytest.mark.parametrize(
+    ("grants", "is_holder_working", "is_dead"),
+    [
+        pytest.param(1, True, False, id="standby"),
+        pytest.param(1, False, True, id="idle holder"),
+        pytest.param(2, True, True, id="ordinary request that hangs"),
+    ],
+)
+def test_timeouts_on_a_lock_are_no_failures_while_its_holder_works(grants, is_holder_working, is_dead):
+    stage = Stage()
+    stage.http("POST /lock", 200, count=grants, source=WORKER)
+    stage.http("POST /jobs", 200, count=12, source=WORKER)
+    stage.fault()
+
+    def drive():
+        stage.http(ORDER, 200)
+        stage.http("POST /jobs", 200, count=is_holder_working, source=WORKER)
+        stage.http("POST /lock", None, after_s=2, source=WORKER)
+
+    assert stage.end(drive).startswith("`POST /lock` from worker") == is_dead
+
+
+def test_former_holder_may_wait_for_a_lock_that_another_table_has_taken():
+    stage = Stage()
+    stage.http("POST /lock", 200, source=WORKER)
+    stage.fault()
+    stage.http("POST /lock", 200, source=STANDBY)
+
+    def drive():
+        stage.http("POST /jobs", 200, source=STANDBY)
+        stage.http("POST /lock", None, after_s=2, source=WORKER)
+
+    assert stage.end(drive) == ""
+
+
+def test_standby_does_not_qualify_a_pass_without_faults():
+    stage = Stage()
+    stage.http("POST /lock", 200)
+    for _ in range(12):
+        stage.http("POST /lock", None, after_s=2)
+        stage.http(ORDER, 200)
+    assert (stage.end(), stage.ending.notes, stage.ending.doubt) == ("", [], "")
 
 
 def test_refusal_is_an_answer_but_qualifies_the_pass():
@@ -282,9 +335,9 @@ def test_lasting_damage_excuses_an_outage(verb, down, excuse):
     assert stage.ending.notes[0].endswith(f"may stay down after {excuse}")
 
 
-@pytest.mark.parametrize(("ports", "target", "is_dead"), [(("client",), USER, False), ((), STANDBY, True)])
-def test_finished_driver_excuses_an_outage_only_if_it_can_be_called(ports, target, is_dead):
-    stage = Stage(driver_ports=ports)
+@pytest.mark.parametrize(("target", "is_dead"), [(USER, False), (STANDBY, True)])
+def test_finished_driver_excuses_an_outage_only_if_it_is_called(target, is_dead):
+    stage = Stage(driver_ports=("client",))
     stage.http("POST /hook", 200, count=12, source=WORKER, target=target)
     stage.exit(0)
     stage.down.add(USER)
