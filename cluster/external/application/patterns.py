@@ -25,6 +25,8 @@ _SHAPE_CHARS_MAX: Final = 60  # for each request in a story's line
 _LABEL_SHAPES_MAX: Final = 3
 _COMMITS: Final = ("COMMIT", "END")  # alone, they do not say which transaction they end
 _COMMIT_WORD: Final = re.compile(r"(?i)\bcommit\b")
+# Redis has a `SET` too, but its shape has only two words.
+_SQL_START: Final = re.compile(r"(?i)(?:select|insert|update|merge|with|begin|start|create|alter|\w+ from|set \S+) ")
 _DATA_SUFFIX: Final = re.compile(r"(?i)\s+returns\s+data$")
 _POINT_SUFFIX: Final = re.compile(r"\s@([0-9a-f]{8})/([0-9]{1,9})((?:![0-9a-f]{8})*)$")
 _IGNORED: Final = re.compile(r"""[\s"']+""")
@@ -95,11 +97,9 @@ class Pattern(NamedTuple):
         return self.matches_shapes(write.shapes) or self.matches_shapes(write.sent)
 
     def matches_shapes(self, shapes: Sequence[str]) -> bool:
-        text = "; ".join(shapes)
-        # The commonest pattern also occurs in `BEGIN ISOLATION LEVEL READ COMMITTED` and in `SET committed_at = ?`.
         if _simplify(self.text) == "commit":
-            return bool(_COMMIT_WORD.search(text))
-        return self._occurs_in(text)
+            return any(map(_has_commit, shapes))
+        return self._occurs_in("; ".join(shapes))
 
     def matches_in_old_repro(self, write: Write) -> bool:
         """Match as in the repros up to format 12, whose faults must strike the same requests again."""
@@ -128,6 +128,13 @@ class Pattern(NamedTuple):
                 if wanted in folded:
                     return word
         return ""
+
+
+def _has_commit(shape: str) -> bool:
+    """In SQL, the commonest pattern means the keyword, and not `READ COMMITTED` or `SET committed_at = ?`."""
+    if _SQL_START.match(shape):
+        return bool(_COMMIT_WORD.search(shape))
+    return "commit" in shape.casefold()
 
 
 def _choose_names(shapes: Sequence[str], previous: Sequence[str]) -> tuple[str, ...]:
