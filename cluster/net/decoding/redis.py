@@ -114,9 +114,10 @@ class RedisDecoder:
         has_script_value = name in ("EVAL", "EVAL_RO") and len(words) > 1 and _SCRIPT_VALUE.search(words[1])
         if total > len(words) or has_script_value:
             text += " …"
+        access = find_access(shape)
         request = self._reporter.report_request(
-            Description(text, shape, find_access(name), subject, item, is_whole(text)),
-            is_routine=name in _ROUTINE,
+            Description(text, shape, access, subject, item, is_whole(text)),
+            is_routine=name in _ROUTINE and access == "read",
             is_framing=name in _FRAMING or self._queued is not None,  # a queued command runs only with its `EXEC`
             blocks="yes" if _BLOCKING.fullmatch(name) else "no",
         )

@@ -1,4 +1,7 @@
-"""What each Redis command does to the data. The tables follow the flags that `COMMAND` reports."""
+"""What each Redis command does. The tables follow the flags that `COMMAND` reports.
+
+A command without those flags is a write if its effect outlasts its connection, as that of `PUBLISH` does.
+"""
 
 # allow-file(prose): matches Redis's commands
 
@@ -19,7 +22,13 @@ _WRITE = re.compile(
     | X(?:ACK|ADD|AUTOCLAIM|CLAIM|DEL|GROUP|READGROUP|SETID|TRIM)
     | GEO(?:ADD|RADIUS|RADIUSBYMEMBER|SEARCHSTORE)|PF(?:ADD|DEBUG|MERGE)"""
 )
-# The last two lines have the commands without either flag. A published message is not stored.
+_KEYLESS_WRITE = re.compile(
+    r"""(?x) S?PUBLISH | CLIENT\ (?:KILL|PAUSE|UNPAUSE|UNBLOCK) | CONFIG\ (?:SET|REWRITE|RESETSTAT)
+    | SCRIPT\ (?:FLUSH|KILL|LOAD) | MEMORY\ PURGE | SLOWLOG\ RESET
+    | CLUSTER\ (?:(?:ADD|DEL|FLUSH|SET|BUMP|SAVE|MIGRAT|CANCEL)\S*|FAILOVER|FORGET|MEET|REPLICATE|RESET)
+    | SENTINEL\ (?:CONFIG|FAILOVER|FLUSHCONFIG|MONITOR|REMOVE|RESET|SET|SIMULATE-FAILURE)"""
+)
+# The last two lines have the commands without either flag.
 _READ = re.compile(
     r"""(?x) \w+_RO|BIT(?:COUNT|POS)|DBSIZE|DUMP|EXISTS|KEYS|LCS|LOLWUT|RANDOMKEY|[HSZ]?SCAN|TOUCH|TYPE
     | H?P?(?:TTL|EXPIRETIME)|GET(?:BIT|RANGE)?|MGET|STRLEN|SUBSTR|GEO(?:DIST|HASH|POS|SEARCH)|PFCOUNT
@@ -27,15 +36,22 @@ _READ = re.compile(
     | [SZ](?:CARD|DIFF|INTER|INTERCARD|RANDMEMBER|UNION)|SM?ISMEMBER|SMEMBERS|X(?:LEN|PENDING|RANGE|READ|REVRANGE)
     | Z(?:COUNT|LEXCOUNT|M?SCORE)|Z(?:REV)?(?:RANK|RANGE|RANGEBYLEX|RANGEBYSCORE)
     | ASKING|AUTH|CLIENT|CLUSTER|COMMAND|CONFIG|ECHO|HELLO|INFO|LASTSAVE|MEMORY|OBJECT|PING|QUIT|READONLY|READWRITE
-    | ROLE|SCRIPT|SELECT|SENTINEL|SLOWLOG|TIME|WAIT(?:AOF)?|XINFO|PUBSUB|S?PUBLISH|[PS]?(?:UN)?SUBSCRIBE"""
+    | ROLE|SCRIPT|SELECT|SENTINEL|SLOWLOG|TIME|WAIT(?:AOF)?|XINFO|PUBSUB|[PS]?(?:UN)?SUBSCRIBE"""
 )
 
 
 @lru_cache(maxsize=256)
-def find_access(name: str) -> RequestAccess:
+def find_access(shape: str) -> RequestAccess:
     """Return the access of a command. An unknown one, such as a module's, may write like a script."""
+    name = shape.partition(" ")[0]
     if name in _CONTROL:
         return "control"
-    if _WRITE.fullmatch(name):
+    if _WRITE.fullmatch(name) or is_keyless_write(shape):
         return "write"
     return "read" if _READ.fullmatch(name) else "call"
+
+
+def is_keyless_write(shape: str) -> bool:
+    """Return whether a command has an effect, although it stores no key."""
+    words = shape.split()
+    return any(_KEYLESS_WRITE.fullmatch(" ".join(words[:count])) for count in (1, 2))

@@ -114,8 +114,8 @@ def _classify_control(words: list[str]) -> Step | None:
     match words:
         case ["begin" | "start", *_]:
             return Step("control", "begin")
-        case ["commit" | "rollback", "prepared", *_]:
-            return Step("control")
+        case ["commit" | "rollback", "prepared", *_]:  # it decides the writes of another transaction
+            return Step("write", "procedure")
         case ["savepoint" | "release", *_, name] | ["rollback", "to", *_, name] | ["rollback", _, "to", *_, name]:
             return Step("control", name=_unquote(name))
         case ["commit" | "end", *_]:
