@@ -10,7 +10,7 @@ from cluster.server_file.passwords import MASK, mask_credentials
 
 _SECRET_NAME = re.compile(
     r"(?i)pass(?:word|wd|phrase|code)|secret|token|credential|authorization|cookie|signature|jwt|csrf|crypt\b"
-    r"|(?:api|access|private|session)[_-]?key|session[_-]?(?:id|data)|(?:require|master)(?:pass|auth)"
+    r"|(?:api|access|private|session)[_-]?key|session[_-]?(?:id|data)|(?:require|master|primary)(?:pass|auth)"
     r"|(?<![a-z])(?:pass|pwd|auth|sig|otp|cvv|cvc)(?![\w-])"
 )
 # A field of JSON, even inside another string, or of a form or a URL. Its value may have been cut off.
