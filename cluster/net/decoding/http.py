@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import zlib
 from collections import deque
 from itertools import pairwise
 from typing import Final
@@ -14,7 +15,10 @@ from cluster.server_file.passwords import MASK
 
 REQUEST_LINE: Final = re.compile(rb"([A-Z-]{3,20}) (\S+) HTTP/1\.[01]\r?$")
 _STATUS_LINE = re.compile(rb"HTTP/1\.[01] (\d{3})\b(.*)")
-_KEPT_HEADERS = (b"content-length", b"content-type", b"transfer-encoding", b"idempotency-key", b"x-idempotency-key")
+_KEPT_HEADERS = (
+    *(b"content-encoding", b"content-length", b"content-type", b"transfer-encoding"),
+    *(b"idempotency-key", b"x-idempotency-key"),
+)
 # In HTML, XML and multipart, secrets are not found.
 _SHOWN_TYPE = re.compile(rb"(?i)json|urlencoded|text/plain|msgpack|octet-stream|^$")
 _LEFT_OUT = "…"
@@ -27,6 +31,8 @@ _HEALTH_CHECK = re.compile(
     ) /?"""
 )
 _EMPTY_BODIES = (b"[]", b"{}", b"null")
+_EMPTY_BYTES_MAX = 64  # with white space
+_GZIP_OR_ZLIB = 32 + zlib.MAX_WBITS
 _LOGIN_PATH = re.compile(r"(?i)log-?in|sign-?in|session")
 
 _Headers = dict[bytes, bytes]
@@ -96,7 +102,7 @@ class HttpDecoder:
             if shown in ("", _LEFT_OUT):
                 shown = f"{format_value(start[2])} {shown}".strip()
             result = f"{status} {shown}"
-            if outcome == "ok" and (status == 204 or body.strip() in _EMPTY_BODIES):
+            if outcome == "ok" and (status == 204 or _is_empty(body, headers)):
                 outcome = "empty"
             self._reporter.end_response(request, result, str(status), outcome)
             if is_tunnel:
@@ -107,6 +113,15 @@ def _classify_status(status: int) -> Outcome:
     if status >= 500:
         return "failed"
     return "refused" if status >= 400 else "ok"
+
+
+def _is_empty(body: bytes, headers: _Headers) -> bool:
+    if headers.get(b"content-encoding", b"").lower() in (b"gzip", b"x-gzip", b"deflate"):
+        try:
+            body = zlib.decompressobj(_GZIP_OR_ZLIB).decompress(body, _EMPTY_BYTES_MAX)
+        except zlib.error:
+            return False
+    return body.strip() in _EMPTY_BODIES
 
 
 def _read_headers(stream: Stream) -> Reading[_Headers]:

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from io import BytesIO
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from cluster.net.decoding.model import LOGIN, Description, Outcome, Reporter, Settlement, check_backlog
 from cluster.net.decoding.postgres_fates import PostgresFates, Progress
@@ -27,13 +27,14 @@ _CANCEL_REQUEST = 80877102
 _CLIENT_MESSAGES, _SERVER_MESSAGES = b"BCDEFHPQSXcdfp", b"123ACDEGHIKNRSTVWZcdnstv"
 _OUTCOME_MESSAGES = b"CDEHIs"
 _CONSTRAINT_VIOLATIONS = "23"  # a class of SQLSTATE codes
+_CONNECTION_EXCEPTIONS = b"08"  # another class
 _NAMES_MAX = 1024  # of statements, and of portals; pgx, with the largest cache of the usual drivers, prepares 512
 _TYPES_MAX = 256  # of one statement; enough for the `WHERE` after every column of a wide table
 _COLUMNS_MAX = 6  # of the first row, which is the only one shown
 _ROUTINE = re.compile(r"(?i)(?:set|show|reset|discard|deallocate)\s[^;]*|select\s\?|;")
 _FRAMING = re.compile(r"(?i)(?:begin|start|commit|end|rollback|abort|savepoint|release)\b[^;]*")
 _COMMIT = re.compile(r"(?i)(?:commit|end)\b[^;]*")
-_NO_ROWS = re.compile(r"(?:SELECT|FETCH|UPDATE|DELETE|INSERT\s0)\s0")
+_NO_ROWS = re.compile(r"(?:SELECT|FETCH|MOVE|COPY|UPDATE|DELETE|MERGE|INSERT\s0)\s0")
 
 
 class _Message(BytesIO):
@@ -78,6 +79,13 @@ class _Statement:
     columns: _Columns = field(default_factory=list)
 
 
+class _Awaited(NamedTuple):
+    """A statement that the server has yet to parse or describe. `batch` counts the Syncs before it."""
+
+    statement: _Statement
+    batch: int
+
+
 @dataclass(slots=True)
 class _Portal:
     description: Description
@@ -105,9 +113,11 @@ class PostgresDecoder:
         self._statements: dict[bytes, _Statement] = {}
         self._portals: dict[bytes, _Portal] = {}
         self._pending = deque[_Execution | None]()  # None is a Sync or the login, which ReadyForQuery answers
-        self._describing = deque[_Statement](maxlen=_NAMES_MAX)
+        self._sent_syncs = 0
+        self._answered_syncs = 0
+        self._describing = deque[_Awaited](maxlen=_NAMES_MAX)
         self._described: _Statement | None = None  # if the previous message had its parameter types
-        self._parsing = deque[_Statement](maxlen=_NAMES_MAX)  # until the server has accepted them
+        self._parsing = deque[_Awaited](maxlen=_NAMES_MAX)  # until the server has accepted them
         self._is_logged_in = False
 
     def predict_end(self) -> list[Settlement]:
@@ -124,7 +134,7 @@ class PostgresDecoder:
             yield from stream.peek()
         if version >> 16 != 3:
             return
-        self._pending.append(None)
+        self._add_sync()
         yield from stream.read(size - 8)
         while True:
             self._handle_client(*(yield from _read_message(stream, _CLIENT_MESSAGES)))
@@ -135,25 +145,38 @@ class PostgresDecoder:
             case b"Q":
                 sql, is_cut = message.read_sql()
                 self._execute(_Portal(*describe_statement(sql, is_cut=is_cut)), is_simple=True)
-                self._pending.append(None)
+                self._add_sync()
             case b"P":
                 name = message.read_string()
                 statement = _Statement(*message.read_sql(), types=message.read_ints(4))
                 _remember(self._statements, name, statement)
-                self._parsing.append(statement)
+                self._parsing.append(_Awaited(statement, self._sent_syncs))
             case b"B":
                 self._bind(message)
             case b"C":
                 table = self._statements if message.read(1) == b"S" else self._portals
                 table.pop(message.read_string()[:NAME_BYTES_MAX], None)
             case b"D" if message.read(1) == b"S":
-                self._describing.append(self._find_statement(message.read_string()))
+                self._describing.append(_Awaited(self._find_statement(message.read_string()), self._sent_syncs))
             case b"E":
                 portal = self._portals.get(message.read_string()[:NAME_BYTES_MAX])
                 # SQL's DECLARE can also create a portal.
                 self._execute(portal or _Portal(*describe_statement("FETCH")), is_simple=False)
             case b"S" | b"F":  # the server also ends a function call with ReadyForQuery
-                self._pending.append(None)
+                self._add_sync()
+
+    def _add_sync(self) -> None:
+        self._pending.append(None)
+        self._sent_syncs += 1
+
+    def _is_due(self, awaited: deque[_Awaited]) -> bool:
+        """Return whether the oldest statement belongs to the batch that the server is working on."""
+        return bool(awaited) and awaited[0].batch <= self._answered_syncs
+
+    def _skip_batch(self, awaited: deque[_Awaited]) -> None:
+        """After an error, the server discards everything up to the next Sync."""
+        while self._is_due(awaited):
+            awaited.popleft()
 
     def _find_statement(self, name: bytes) -> _Statement:
         # SQL's PREPARE can also create a statement.
@@ -198,6 +221,7 @@ class PostgresDecoder:
                 while self._pending and self._pending[0]:
                     self._end_response()
                 self._pending.popleft()
+                self._answered_syncs += 1
                 self.fates.become_ready(is_idle=message.read(1) == b"I")
             elif kind == b"A":
                 self._reporter.has_pushed = True
@@ -213,12 +237,12 @@ class PostgresDecoder:
         is_executing = bool(self._pending) and self._pending[0] is not None
         if not self._is_logged_in:
             self._reject(_Portal(Description(LOGIN, LOGIN, "control"), steps=()), message)
-        elif self._parsing and not is_executing:
-            statement = self._parsing[0]
+        elif self._is_due(self._parsing) and not is_executing:
+            statement = self._parsing[0].statement
             self._reject(_Portal(*describe_statement(statement.sql, is_cut=statement.is_cut)), message)
         elif not is_executing:
-            self.fates.fail(None, is_fatal=_read_fields(message).get(b"V", b"ERROR") != b"ERROR")
-        self._parsing.clear()  # the server skips the others
+            self._settle_failure(None, message)
+        self._skip_batch(self._parsing)
 
     def _reject(self, portal: _Portal, message: _Message) -> None:
         request = self._reporter.report_request(portal.description, is_routine=not self._is_logged_in)
@@ -229,12 +253,19 @@ class PostgresDecoder:
 
     def _fail(self, execution: _Execution, message: _Message) -> None:
         _record_error(execution, message)
-        self.fates.fail(execution, is_fatal=execution.outcome == "failed")
+        self._settle_failure(execution, message)
+
+    def _settle_failure(self, execution: _Execution | None, error: _Message) -> None:
+        fields = _read_fields(error)
+        is_fatal = _is_fatal(fields)
+        if is_fatal and _is_from_pooler(fields):
+            self.fates.lose_server(self._pending)
+        self.fates.fail(execution, is_fatal=is_fatal)
 
     def _track_description(self, kind: bytes, message: _Message) -> None:
         described, self._described = self._described, None
         if kind == b"t" and self._describing:
-            self._described = self._describing.popleft()
+            self._described = self._describing.popleft().statement
             self._described.types = message.read_ints(4)
         elif kind == b"T":
             columns = [_read_column(message) for _ in range(min(message.read_int(2), _COLUMNS_MAX))]
@@ -243,7 +274,7 @@ class PostgresDecoder:
             elif self._pending and self._pending[0]:
                 self._pending[0].portal.columns[:] = columns
         elif kind == b"E":
-            self._describing.clear()
+            self._skip_batch(self._describing)
 
     def _handle_response(self, execution: _Execution, kind: bytes, message: _Message) -> None:
         has_sync = len(self._pending) > 1 and self._pending[1] is None
@@ -251,6 +282,7 @@ class PostgresDecoder:
             self._reporter.begin_response(execution.request)
         if kind == b"G" and has_sync and not execution.is_simple:
             del self._pending[1]  # the server ignores a Sync during COPY FROM STDIN
+            self._answered_syncs += 1
         elif kind in b"Dd":
             execution.row_count += 1
             if kind == b"D" and not execution.row:
@@ -334,9 +366,25 @@ def _read_fields(error: _Message) -> dict[bytes, bytes]:
     return {each[:1]: each[1:] for each in error.getvalue().split(b"\0")}
 
 
+def _is_from_pooler(fields: dict[bytes, bytes]) -> bool:
+    """PostgreSQL sends the severity as `S`, which may be translated, and as `V`. PgBouncer sends only `S`."""
+    return b"V" not in fields
+
+
+def _read_severity(fields: dict[bytes, bytes]) -> bytes:
+    return fields.get(b"V") or fields.get(b"S", b"ERROR")
+
+
+def _is_fatal(fields: dict[bytes, bytes]) -> bool:
+    """Return whether an error ends the connection. An older PgBouncer calls even such a one `ERROR`."""
+    if _is_from_pooler(fields) and fields.get(b"C", b"").startswith(_CONNECTION_EXCEPTIONS):
+        return True
+    return _read_severity(fields) in (b"FATAL", b"PANIC")
+
+
 def _record_error(execution: _Execution, message: _Message) -> None:
     fields = _read_fields(message)
-    severity = format_value(fields.get(b"V", b"ERROR"))
+    severity = format_value(_read_severity(fields))
     text = format_value(fields.get(b"M", b""))
     code = format_value(fields.get(b"C", b""))
     # The message can quote the masked value, except that a violated constraint's message has only names.
@@ -347,7 +395,7 @@ def _record_error(execution: _Execution, message: _Message) -> None:
     execution.result = f"{severity}: {text}"
     if execution.row_count:
         execution.result += " …"
-    execution.outcome = "refused" if severity == "ERROR" else "failed"  # after any other, the connection closes
+    execution.outcome = "failed" if _is_fatal(fields) else "refused"
 
 
 def _record_success(execution: _Execution, status: str) -> None:

@@ -103,6 +103,12 @@ class PostgresFates:
             since = self._savepoints[-1].position
         self.transaction.settle(self._undone, self._latest, since)
 
+    def lose_server(self, unanswered: Iterable[Progress | None]) -> None:
+        """Handle a pooler that has given up. Its server can still run all that the client has sent, even a commit."""
+        for progress in unanswered:
+            if progress is not None:
+                self._may_have_committed |= any(step.may_commit for step in progress.steps)
+
     def skip(self, progress: Progress) -> None:
         """Handle a request that the server has discarded after an error."""
         self._join(progress, is_alone=True)

@@ -80,8 +80,14 @@ class RedisDecoder:
         self._pending = deque[_Pending]()
         self._queued: list[str] | None = None  # the distinct shapes since MULTI
         self._queued_secret_name = ""  # of a command since MULTI that returns stored data
-        self._is_subscribed = False  # in RESP2, where a published message looks like a reply
+        # In RESP2, a published message looks like a reply. Redis counts the shard channels apart from the others.
+        self._has_channels = False
+        self._has_shard_channels = False
         self._confirmations = 0  # of the oldest pending command, which gets one for each channel
+
+    @property
+    def _is_subscribed(self) -> bool:
+        return self._has_channels or self._has_shard_channels
 
     def predict_end(self) -> list[Settlement]:
         return self.fates.predict_end((each.request, each.name) for each in self._pending)
@@ -151,8 +157,10 @@ class RedisDecoder:
         is_confirmation = bool(_SUBSCRIPTION.fullmatch(kind))
         is_awaited = is_confirmation and bool(self._pending) and self._pending[0].name == kind
         if value.marker == b"*" and (is_awaited or self._is_subscribed):
-            if is_confirmation:
-                self._is_subscribed = value.items[-1] != b"0"
+            if kind in (b"ssubscribe", b"sunsubscribe"):
+                self._has_shard_channels = value.items[-1] != b"0"
+            elif is_confirmation:
+                self._has_channels = value.items[-1] != b"0"
             elif kind not in (b"message", b"pmessage", b"smessage"):
                 return False
         elif value.marker != b">":
@@ -168,7 +176,8 @@ class RedisDecoder:
     def _end_response(self, value: _Value) -> None:
         request, name, _, secret_name = self._pending.popleft()
         self._confirmations = 0
-        self._is_subscribed &= name != b"reset"
+        if name == b"reset":
+            self._has_channels = self._has_shard_channels = False
         if value.error:
             result = format_value(_QUOTED_ARGUMENTS.sub("…".encode(), value.error))
             status = result.partition(" ")[0]

@@ -28,7 +28,7 @@ _COMMANDS_BY_LAYOUT = {
     "BLPOP BRPOP BZPOPMIN BZPOPMAX RPOPLPUSH BRPOPLPUSH LMOVE BLMOVE LMPOP BLMPOP ZMPOP BZMPOP BITOP XREAD XREADGROUP",
     "k|o": "EXPIRE PEXPIRE EXPIREAT PEXPIREAT GETEX INCRBY DECRBY LPOP RPOP SPOP LINDEX LRANGE LTRIM ZRANGE "
     "ZRANGEBYSCORE ZREMRANGEBYSCORE XACK XDEL XRANGE XTRIM XCLAIM XAUTOCLAIM",
-    "kv|o": "SET LPOS",
+    "kv|o": "LPOS",
     "kov|o": "SETEX PSETEX LSET LREM SETRANGE ZINCRBY RESTORE",
     "|kv": "MSET MSETNX",
     "k|v": "LPUSH RPUSH LPUSHX RPUSHX SADD SREM SMISMEMBER ZREM PFADD",
@@ -41,6 +41,7 @@ _LAYOUTS = {name: layout for layout, names in _COMMANDS_BY_LAYOUT.items() for na
 # The words between the key and the first pair.
 _XADD_OPTIONS = re.compile(rb"(?i)(?:(?:NOMKSTREAM|KEEPREF|DELREF|ACKED|(?:MAXLEN|MINID|LIMIT)(?: [=~])? \S+) )*\S+")
 _ZADD_OPTIONS = re.compile(rb"(?i)(?:(?:NX|XX|GT|LT|CH|INCR) )*")
+_COMPARISONS = (b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE")  # the old value or its digest follows these options of `SET`
 _FIELD_NAME = re.compile(rb"[\w:.{}/$@-]{1,200}")  # a document is not a name, and its own fields are already masked
 _RANDOM_FIELD = re.compile(rb"(?=\D*\d)[\w+/=-]{20,}")  # as in `HSET tokens TOKEN USER`
 
@@ -87,6 +88,8 @@ def _list_roles(name: str, arguments: Sequence[bytes]) -> Iterator[str]:
         layout = "|?"
     elif name == "XADD":
         layout = f"k{'o' * _count_options(_XADD_OPTIONS, arguments)}|fv"
+    elif name == "SET":
+        layout = "kv" + "".join("v" if word.upper() in _COMPARISONS else "o" for word in arguments[1:]) + "|o"
     elif name == "ZADD":
         layout = f"k{'o' * _count_options(_ZADD_OPTIONS, arguments)}|ov"
     elif name.startswith(("EVAL", "FCALL")) and arguments[1:] and re.fullmatch(rb"\d{1,4}", arguments[1]):

@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+import gzip
 import struct
+import zlib
 
 import pytest
 
@@ -109,6 +111,50 @@ def test_response_is_not_lost_if_its_caller_reads_only_the_status():
 def test_write_that_changes_nothing_is_empty():
     take_lock = resp("SET", "lock", "1", "NX")
     assert [record(take_lock, reply).is_empty for reply in (b"+OK\r\n", b"$-1\r\n")] == [False, True]
+
+
+@pytest.mark.parametrize(("tag", "is_empty"), [("MERGE 0", True), ("MERGE 10", False), ("COPY 0", True)])
+def test_statement_that_touches_no_row_is_empty(tag, is_empty):
+    assert record(f"{tag.split()[0]} t", READY + pg("C", tag) + READY).is_empty == is_empty
+
+
+@pytest.mark.parametrize(
+    ("encoding", "body", "is_empty"),
+    [
+        (b"gzip", gzip.compress(b"[]\n"), True),
+        (b"deflate", zlib.compress(b"null"), True),
+        (b"gzip", gzip.compress(b"[7]"), False),
+        (b"gzip", b"damaged", False),
+    ],
+    ids=["gzip", "deflate", "data", "damaged"],
+)
+def test_compressed_response_can_be_empty(encoding, body, is_empty):
+    head = b"HTTP/1.1 200 OK\r\nContent-Encoding: %b\r\nContent-Length: %d\r\n\r\n" % (encoding, len(body))
+    answered = record(b"GET /jobs HTTP/1.1\r\n\r\n", head + body)
+    assert (answered.result[:3], answered.is_empty) == ("200", is_empty)
+
+
+@pytest.mark.parametrize(("ended", "remaining"), [("sunsubscribe", "message"), ("unsubscribe", "smessage")])
+def test_connection_stays_subscribed_while_it_has_channels_of_either_kind(ended, remaining):
+    recorder = Recorder()
+    for command, count in (("subscribe", "1"), ("ssubscribe", "1"), (ended, "0")):
+        recorder.talk(resp(command, "a"), resp(command, "a", count))
+    recorder.talk(b"", resp(remaining, "a", "hi"))
+    assert (recorder.count("pushed"), recorder.count("undecoded")) == (1, 0)
+
+
+def test_error_in_a_preparation_skips_only_its_own_batch():
+    sent = parse("a", "selec 1") + parse("skipped", "TABLE s") + SYNC + parse("b", "selec FROM b") + SYNC
+    sent += parse("c", "DELETE FROM t WHERE id = $1") + pg("D", b"S", "c") + SYNC
+    received = pg_error("first") + READY + pg_error("second") + READY
+    received += pg("1") + pg("t", struct.pack("!hi", 1, 23)) + pg("n") + READY
+    deletion = execute("c", struct.pack("!i", 7), is_binary=True)
+    records = Recorder().talk(STARTUP, READY, sent, received, deletion)
+    assert [(each.text, each.result) for each in records] == [
+        ("selec 1", "ERROR: first"),
+        ("selec FROM b", "ERROR: second"),
+        ("DELETE FROM t WHERE id = 7", ""),
+    ]
 
 
 def test_requests_to_one_row_or_key_have_the_same_item():
@@ -239,6 +285,23 @@ def test_write_is_in_doubt_only_if_a_commit_may_have_arrived():
         recorder = begin("DELETE FROM t")
         recorder.talk(*ending)
         assert recorder.close()[1].fate == fate, ending
+
+
+@pytest.mark.parametrize(
+    ("statements", "fields", "fate"),
+    [
+        (["COMMIT"], ("SFATAL", "C08P01"), "unknown"),
+        (["COMMIT"], ("SERROR", "C08P01"), "unknown"),
+        (["TABLE t", "COMMIT"], ("SFATAL", "C08P01"), "unknown"),
+        (["TABLE t"], ("SFATAL", "C08P01"), "rolled-back"),
+        (["COMMIT"], ("SFEHLER", "VERROR", "C23505"), "rolled-back"),
+    ],
+    ids=["commit", "older pooler", "pipelined commit", "no commit", "the server itself"],
+)
+def test_write_is_in_doubt_if_a_pooler_gives_up_after_a_commit_was_sent(statements, fields, fate):
+    recorder = begin("DELETE FROM t")
+    recorder.talk(b"".join(pg("Q", sql) for sql in statements), pg("E", *fields, "Mquery_timeout", ""))
+    assert recorder.close()[1].fate == fate
 
 
 def test_forgotten_write_or_savepoint_gives_an_unknown_fate(monkeypatch):

@@ -7,6 +7,10 @@ from tests.cluster.net.decoding.conversations import Recorder, resp
 def test_only_the_values_of_a_secret_key_or_field_are_masked():
     for text in (
         "SET token:a+b@example.com *** EX 60 NX",
+        "SET token:U1 *** IFEQ *** EX 60",
+        "SET token:U1 *** ifne *** GET",
+        "SET lock:U1 new IFEQ old",
+        "CONFIG SET primaryauth *** maxmemory 1",
         "SETEX token:U1 60 ***",
         "PSETEX otp:U1 60000 ***",
         "HSET passwords U1 *** U2 ***",
