@@ -268,6 +268,8 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         is_text_whole, is_result_whole: Whether no value in it was cut, masked, binary or left out.
         is_empty: Whether it has found or changed nothing, as with `nil` or `UPDATE 0`.
         point_key, occurrence: The point of its write (see `cluster.external.application.points`), or "" and 0.
+        coarse_shape: See `cluster.net.decoding`. It is "" if it equals `shape`.
+        script_hash: The start of the hash of the Lua script that it sends, as in the shape of a later `EVALSHA`.
     """
 
     id: int
@@ -293,6 +295,8 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
     is_empty: bool = False
     point_key: str = ""
     occurrence: int = 0
+    coarse_shape: str = ""
+    script_hash: str = ""
 
     @property
     def may_write(self) -> bool:

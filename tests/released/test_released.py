@@ -461,8 +461,10 @@ def test_repro_of_servers_loses_its_writes_and_replays_exactly(sample, program, 
         (NINTH / "repro-12-aimed.json", "till.toml", "sold-once", "ticket T7 was sold 2 times (and 1 more line)"),
         (NINTH / "repro-12-known.json", "till.toml", "sold-once", "ticket T7 was sold 2 times"),
         (TENTH / "repro-13-app.json", "booth.toml", "every-ticket-prints", "ticket T103 was never printed"),
+        (TENTH / "repro-13-rpc.json", "teller.toml", "charged-once", "order P101 is twice in charges"),
+        (TENTH / "repro-13-script.json", "teller.toml", "booked-once", "order P102 is twice in ledger"),
     ],
-    ids=["aimed", "known", "cell"],
+    ids=["aimed", "known", "cell", "json-rpc", "evalsha"],
 )
 def test_repro_of_an_application_fails_its_check_and_replays_exactly(sample, program, check, evidence, replay_servers):
     report = replay_servers(sample, program)
@@ -606,6 +608,25 @@ def test_aimed_script_is_vacuous_without_its_requests(run_json):
 @pytest.fixture
 def in_tenth_release(tmp_path, monkeypatch):
     monkeypatch.chdir(shutil.copytree(TENTH, tmp_path / "samples"))
+
+
+@pytest.mark.exhaustive
+@needs("native", "redis-server")
+@pytest.mark.usefixtures("in_tenth_release")
+def test_name_of_a_cell_selects_the_cells_of_all_its_operations(run_json):
+    names = Path("teller-cells.txt").read_text().splitlines()
+    options = ("--for", "2s", "--jobs", "1", *(f"--only={name}" for name in names if "response" in name))
+    report = run_json("app", "teller.toml", *options, exit_code=1)
+    assert {cell["fault"] for cell in report["cells"]} == {"response lost"}
+    assert {cell["request"]: cell["result"] for cell in report["cells"]} == {
+        "POST /rpc (quote)": "pass",
+        "POST /rpc (verify)": "pass",
+        "POST /rpc (charge)": "fail",
+        "EVALSHA ledger (add)": "fail",
+        "EVALSHA ledger (count)": "pass",
+        "EVALSHA <set> latest": "pass",
+        "SCRIPT LOAD": "pass",
+    }
 
 
 @pytest.mark.exhaustive

@@ -3,6 +3,9 @@
 A pattern matches if it occurs in the shapes (see `cluster.net.decoding`) of one write. Case, spacing and quotes do not
 matter, a number or a placeholder matches any value, and `…` stands for any text.
 
+An operation, as in `POST /rpc (charge)`, counts only for a pattern that has a parenthesis or begins with the command.
+Otherwise `GET user` would strike `POST /graphql (getUser)`.
+
 A pattern can end with a *point* (see `points`), as in `RPUSH jobs ? @3f9a12c4/7!0b1c2d3e`. Its text is then only a
 label. It matches the writes with the key 3f9a12c4 from the seventh on, unless their replies have a digest after a `!`.
 
@@ -14,10 +17,13 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from functools import lru_cache
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.commands.normalization import normalize_characters
 from cluster.external.application.points import Point
+
+if TYPE_CHECKING:
+    from cluster.net.decoding.model import Request
 
 RETURNS_DATA: Final = "returns data"  # ends a pattern that skips the polls that find nothing
 
@@ -41,6 +47,7 @@ class Write(NamedTuple):
     shapes: tuple[str, ...]
     sent: tuple[str, ...]
     old_shapes: tuple[str, ...]  # `shapes`, as old repros know them
+    coarse: Write | None = None  # the same write with its coarse shapes, if those differ
 
     @classmethod
     def build(cls, shapes: Sequence[str], previous: Write | None = None, old_shapes: Sequence[str] = ()) -> Write:
@@ -51,6 +58,16 @@ class Write(NamedTuple):
             sent=tuple(dict.fromkeys(shapes)),
             old_shapes=_choose_names(old_shapes or shapes, previous.old_shapes),
         )
+
+    @classmethod
+    def from_requests(cls, requests: Sequence[Request], previous: Write | None) -> Write:
+        shapes = [each.shape for each in requests]
+        coarse_shapes = [each.coarse_shape or each.shape for each in requests]
+        old_shapes = [each.old_shape or each.coarse_shape or each.shape for each in requests]
+        write = cls.build(shapes, previous, old_shapes)
+        if coarse_shapes == shapes:
+            return write
+        return write._replace(coarse=cls.build(coarse_shapes))
 
     @property
     def label(self) -> str:
@@ -91,9 +108,19 @@ class Pattern(NamedTuple):
         return self.needs_data or bool(self.idle_replies)
 
     def matches_point(self, point: Point) -> bool:
-        return self.point is not None and point.key == self.point.key and point.occurrence >= self.point.occurrence
+        if self.point is None:
+            return False
+        if point.coarse is not None and point.coarse.key == self.point.key:
+            point = point.coarse
+        return point.key == self.point.key and point.occurrence >= self.point.occurrence
 
     def matches(self, write: Write) -> bool:
+        if write.coarse is not None:
+            if self.matches(write.coarse):
+                return True
+            commands = tuple(_simplify(shape.partition(" ")[0]) for shape in write.sent)
+            if "(" not in self.text and not _simplify(self.text).startswith(commands):
+                return False
         return self.matches_shapes(write.shapes) or self.matches_shapes(write.sent)
 
     def matches_shapes(self, shapes: Sequence[str]) -> bool:

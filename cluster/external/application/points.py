@@ -20,11 +20,15 @@ _KEYS_MAX: Final = 10_000  # a plain word in a key or a path makes a new shape
 
 
 class Point(NamedTuple):
-    """`occurrence` counts from 1, over all programs of the caller's table. `replies` precede the write."""
+    """`occurrence` counts from 1, over all programs of the caller's table. `replies` precede the write.
+
+    `coarse` is the same place by the coarse shapes (see `cluster.net.decoding`), if that has another key.
+    """
 
     key: str
     occurrence: int
     replies: str = NO_REPLIES
+    coarse: Point | None = None
 
 
 NO_POINT: Final = Point("", 0)

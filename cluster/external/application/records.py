@@ -84,6 +84,8 @@ class ConnectionRecords:
             is_text_whole=request.is_whole,
             point_key=point.key,
             occurrence=point.occurrence,
+            coarse_shape=request.coarse_shape,
+            script_hash=request.script_hash,
         )
         self._records[request.number] = record
         self._queue.add(record)

@@ -83,6 +83,7 @@ class RequestReader:
         self._pending: dict[int, Exchange] = {}  # by their numbers on the connection
         self._last_write: Write | None = None
         self._transaction_shapes: dict[str, None] = {}  # of the latest write, and the earlier ones of its transaction
+        self._coarse_shapes: dict[str, None] = {}  # of the same requests
         self._replies = NO_REPLIES  # to those requests
         self._has_sent_last = False
         self._loss: RequestLoss = ""
@@ -100,9 +101,7 @@ class RequestReader:
             if not request.is_routine:
                 exchanges.append(exchange)
         if exchanges:
-            shapes = [each.request.shape for each in exchanges]
-            old_shapes = [each.request.old_shape or each.request.shape for each in exchanges]
-            self._last_write = Write.build(shapes, self._last_write, old_shapes)
+            self._last_write = Write.from_requests([each.request for each in exchanges], self._last_write)
             self._on_write(self._last_write, exchanges)
         if any(each.is_discarded for each in exchanges):
             self._discard(requests, now_us)
@@ -115,15 +114,22 @@ class RequestReader:
         return not self._pending and self._decoder.is_in_transaction
 
     def _count_point(self, requests: Sequence[Request]) -> Point:
-        shapes = [request.shape for request in requests if not request.is_routine]
-        if not shapes or not self._tally.is_counting:
+        requests = [request for request in requests if not request.is_routine]
+        if not requests or not self._tally.is_counting:
             return NO_POINT
-        if not self._is_in_transaction or len(self._transaction_shapes) > _TRANSACTION_SHAPES_MAX:
+        if not self._is_in_transaction or len(self._coarse_shapes) > _TRANSACTION_SHAPES_MAX:
             self._transaction_shapes = {}
+            self._coarse_shapes = {}
             self._replies = NO_REPLIES
-        self._transaction_shapes.update(dict.fromkeys(shapes))
+        for request in requests:
+            self._transaction_shapes[request.shape] = None
+            self._coarse_shapes[request.coarse_shape or request.shape] = None
         caller, target = self._tally.name_tables(self._route)
-        return self._points.count(compute_key(caller, target, self._transaction_shapes), self._replies)
+        coarse = self._points.count(compute_key(caller, target, self._coarse_shapes), self._replies)
+        if self._transaction_shapes == self._coarse_shapes:
+            return coarse
+        point = self._points.count(compute_key(caller, target, self._transaction_shapes), self._replies)
+        return point._replace(coarse=coarse)
 
     def _discard(self, requests: Sequence[Request], now_us: Micros) -> None:
         numbers = {request.number for request in requests}

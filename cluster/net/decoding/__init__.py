@@ -20,6 +20,9 @@ Terms:
   login or the preparation of a statement is a request only if it fails. Its three events then come with the error.
 - *Shape*: a request's text without its values, such as `SET lock:?`, `POST /orders/?/pay` or
   `UPDATE jobs SET done = ? WHERE id = ?`. A plain word in a key or path, as in `user:alice`, is part of the shape.
+- *Operation*: what a request asks of a path or a script that serves several purposes, such as a JSON-RPC method. It
+  ends the shape, as in `POST /rpc (charge)`.
+- *Coarse shape*: the shape that repros of format 13 and their cells' names have. It lacks the operation.
 - *Opaque*: not decoded any further, such as TLS or malformed data. Unanswered requests then get no more events.
 
 Invariants:

@@ -8,7 +8,8 @@ from collections import deque
 from itertools import pairwise
 from typing import Final
 
-from cluster.net.decoding.model import Description, Outcome, Reporter, Request, check_backlog
+from cluster.net.decoding.http_operations import name_operations
+from cluster.net.decoding.model import Description, Outcome, Reporter, Request, add_operation, check_backlog
 from cluster.net.decoding.stream import KEPT_BYTES_MAX, Reading, Stream
 from cluster.net.decoding.values import format_value, is_secret_name, is_whole, remove_ids
 from cluster.server_file.passwords import MASK
@@ -59,7 +60,8 @@ class HttpDecoder:
             return
         (method, target, headers), self._unreported = self._unreported, None
         url = _format_url(target)
-        words = [method.decode(), url, _format_body(body, headers, url)]
+        operation = name_operations(target.partition(b"?")[2], body or b"", headers.get(b"content-type", b""))
+        words = [method.decode(), add_operation(url, operation), _format_body(body, headers, url)]
         words += (f"(idempotency key {format_value(key)})" for name, key in headers.items() if b"idempotency" in name)
         path = url.partition("?")[0]
         subject = remove_ids(path)
@@ -70,11 +72,12 @@ class HttpDecoder:
         may_be_long_poll = method == b"GET" and not is_routine
         description = Description(
             text,
-            shape,
+            add_operation(shape, operation),
             access="read" if method in _SAFE_METHODS else "write",
             subject=subject,
             item=path if path != subject else "",  # without an ID, it may be a collection
             is_whole=is_whole(text),
+            coarse_shape=shape,
         )
         request = self._reporter.report_request(
             description, is_routine=is_routine, blocks="maybe" if may_be_long_poll else "no", is_to_database=False

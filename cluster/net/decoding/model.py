@@ -42,10 +42,12 @@ class Description(NamedTuple):
     item: str = ""
     is_whole: bool = True
     old_shape: str = ""
+    coarse_shape: str = ""
+    script_hash: str = ""
 
 
 class Request(Struct, frozen=True):
-    """`RequestRecord` explains `access`, `subject`, `item` and when a text is whole."""
+    """`RequestRecord` explains the fields that it has too, and when a text is whole."""
 
     number: int  # from 0 on each connection
     text: str
@@ -59,6 +61,8 @@ class Request(Struct, frozen=True):
     is_whole: bool = False
     has_fate: bool = False  # it may write to a database, so a `Settlement` follows
     old_shape: str = ""  # what the patterns of repros up to format 12 expect, if that differs
+    coarse_shape: str = ""
+    script_hash: str = ""
 
 
 class Settlement(NamedTuple):
@@ -125,6 +129,8 @@ class Reporter:
             is_whole=description.is_whole and _has_kept_all(text, description.text),
             has_fate=is_to_database and description.access in ("write", "call"),
             old_shape=self._clean(description.old_shape),
+            coarse_shape=self._clean(description.coarse_shape) if description.coarse_shape != description.shape else "",
+            script_hash=description.script_hash,
         )
         self._sent_count += 1
         self.events.append(RequestEvent("sent", request))
@@ -185,6 +191,10 @@ def _find_telling_start(text: str) -> int:
     if where < 0 and text.endswith(", …}"):
         return max((job.start() for job in _DOCUMENT_START.finditer(text)), default=-1)
     return where
+
+
+def add_operation(shape: str, operation: str) -> str:
+    return f"{shape} ({operation})" if operation else shape
 
 
 def check_backlog(pending: Sized) -> None:

@@ -16,6 +16,7 @@ from cluster.net.decoding.model import (
     Reporter,
     Request,
     Settlement,
+    add_operation,
     check_backlog,
 )
 from cluster.net.decoding.redis_access import find_access
@@ -79,6 +80,7 @@ class RedisDecoder:
         self.fates = RedisFates(reporter)
         self._pending = deque[_Pending]()
         self._queued: list[str] | None = None  # the distinct shapes since MULTI
+        self._queued_coarse: list[str] = []
         self._queued_secret_name = ""  # of a command since MULTI that returns stored data
         # In RESP2, a published message looks like a reply. Redis counts the shard channels apart from the others.
         self._has_channels = False
@@ -105,24 +107,40 @@ class RedisDecoder:
 
     def _report_command(self, words: list[bytes], total: int) -> bool:
         """Report a command, and return whether the connection can still be decoded."""
-        text, shape = describe_command(words)
-        name, *rest = shape.split()
+        command = describe_command(words)
+        text = command.text
+        shape = add_operation(command.shape, command.operation)
+        coarse_shape = command.coarse_shape
+        name, *rest = command.shape.split()
         if name in _UNPAIRED or (name, *rest) == ("CLIENT", "REPLY"):
             return False
         if name == "EXEC" and self._queued:
             text = shape = f"EXEC ({', '.join(self._queued)})"
+            coarse_shape = f"EXEC ({', '.join(self._queued_coarse)})"
         if name in ("MULTI", "EXEC", "DISCARD", "RESET"):
             self._queued = [] if name == "MULTI" else None
-        elif self._queued is not None and shape not in self._queued and len(self._queued) < _SHAPES_MAX:
-            self._queued.append(shape)
+            self._queued_coarse = []
+        elif self._queued is not None:
+            _add_shape(self._queued, shape)
+            _add_shape(self._queued_coarse, coarse_shape)
         check_backlog(self._pending)
         subject, item = _find_key(text, name, rest)
         has_script_value = name in ("EVAL", "EVAL_RO") and len(words) > 1 and _SCRIPT_VALUE.search(words[1])
         if total > len(words) or has_script_value:
             text += " …"
         access = find_access(shape)
+        description = Description(
+            text,
+            shape,
+            access,
+            subject=subject,
+            item=item,
+            is_whole=is_whole(text),
+            coarse_shape=coarse_shape,
+            script_hash=command.script_hash,
+        )
         request = self._reporter.report_request(
-            Description(text, shape, access, subject, item, is_whole(text)),
+            description,
             is_routine=name in _ROUTINE and access == "read",
             is_framing=name in _FRAMING or self._queued is not None,  # a queued command runs only with its `EXEC`
             blocks="yes" if _BLOCKING.fullmatch(name) else "no",
@@ -203,6 +221,11 @@ class RedisDecoder:
         if reply.marker == b"*" and len(reply.error_codes) < PENDING_MAX:
             return self.fates.handle_exec(request, reply.error_codes)
         return self.fates.handle_failed_exec(request, is_discarded=reply is _NIL or error_code == b"EXECABORT")
+
+
+def _add_shape(shapes: list[str], shape: str) -> None:
+    if shape not in shapes and len(shapes) < _SHAPES_MAX:
+        shapes.append(shape)
 
 
 def _find_key(text: str, name: str, shape_words: Sequence[str]) -> tuple[str, str]:

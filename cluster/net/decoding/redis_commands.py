@@ -1,10 +1,12 @@
-"""The text and shape of a Redis command. The shape is the command's name and its first key."""
+"""The text and shape of a Redis command. The shape is the command's name, its first key, and a script's operation."""
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterator, Sequence
 from itertools import chain, cycle
+from typing import NamedTuple
 
 from cluster.net.decoding.values import format_value, is_secret_name, remove_ids
 from cluster.server_file.passwords import MASK
@@ -17,6 +19,14 @@ _WITH_SUBCOMMAND = (
 _WITHOUT_KEY = ("AUTH", "ECHO", "HELLO", "MIGRATE", "PING", "SCAN", "SELECT", "WAIT")
 # The position of the first key among the arguments, where it is not 0.
 _KEY_POSITIONS = {"BITOP": 1, "LMPOP": 1, "ZMPOP": 1, "BLMPOP": 2, "BZMPOP": 2}
+# The count of the keys precedes them here too, but their coarse shapes have it in place of the first key.
+_WITH_KEY_COUNT = ("MSETEX", "SINTERCARD", "ZDIFF", "ZINTER", "ZINTERCARD", "ZUNION")
+# Dramatiq and Qless have one script for everything, and its first argument chooses what it does. Any other word there
+# is probably a value, such as the owner of a lock.
+_SCRIPT_OPERATION = re.compile(
+    r"""(?x) (?:en|de|re)queue|n?ack|fetch|purge|qsize|push|pop|peek|put|take|get|set|add|remove|delete|count
+    |acquire|release|extend|renew|heartbeat|complete|fail|retry|cancel"""
+)
 _SCRIPT_CALL = re.compile(rb"""redis\.p?call\(\s*["'](\w+)""")
 _HASH_CHARS = 7  # as Git abbreviates a SHA-1
 
@@ -46,26 +56,59 @@ _FIELD_NAME = re.compile(rb"[\w:.{}/$@-]{1,200}")  # a document is not a name, a
 _RANDOM_FIELD = re.compile(rb"(?=\D*\d)[\w+/=-]{20,}")  # as in `HSET tokens TOKEN USER`
 
 
-def describe_command(words: Sequence[bytes]) -> tuple[str, str]:
-    """Return the text and the shape of a command."""
+class Command(NamedTuple):
+    """`shape` does not have the `operation` yet. `script_hash` is that of the script that it sends."""
+
+    text: str
+    shape: str
+    coarse_shape: str
+    operation: str = ""
+    script_hash: str = ""
+
+
+def describe_command(words: Sequence[bytes]) -> Command:
     if not _NAME.fullmatch(words[0]):
         raise ValueError("invalid command name")
     name, arguments = words[0].decode().upper(), words[1:]
     shown = _hide_credentials(name, _format_by_role(arguments, _list_roles(name, arguments)))
     if not shown or name in _WITHOUT_KEY:
-        return " ".join([name, *shown]), name
+        return Command(" ".join([name, *shown]), name, name)
+    operation = script_hash = ""
     if name in _WITH_SUBCOMMAND:
         name, shown, keys = f"{name} {shown[0].upper()}", shown[1:], []
         if name.split() == ["SCRIPT", "LOAD"]:
             shown = [_name_script(arguments[-1])]
+            script_hash = _hash_script(arguments[-1])
     elif name.startswith(("EVAL", "FCALL")):
+        operation = _find_operation(shown)
+        if name in ("EVAL", "EVAL_RO"):
+            script_hash = _hash_script(arguments[0])
         script = shown[0][:_HASH_CHARS] if "SHA" in name else _name_script(arguments[0]) if "EVAL" in name else shown[0]
         name, shown, keys = f"{name} {script}", shown[2:], shown[2:] if shown[1:2] != ["0"] else []
     elif name.startswith("XREAD"):
         keys = next((shown[index + 1 :] for index, word in enumerate(shown) if word.upper() == "STREAMS"), [])
     else:
         keys = shown[_KEY_POSITIONS.get(name, 0) :]
-    return " ".join([name, *shown]), " ".join([name, *map(remove_ids, keys[:1])])
+    shape = coarse_shape = _build_shape(name, keys)
+    if name in _WITH_KEY_COUNT:
+        shape = _build_shape(name, keys[1:])
+    return Command(" ".join([name, *shown]), shape, coarse_shape, operation, script_hash)
+
+
+def _build_shape(name: str, keys: Sequence[str]) -> str:
+    return " ".join([name, *map(remove_ids, keys[:1])])
+
+
+def _find_operation(shown: Sequence[str]) -> str:
+    """`shown` has a script, the count of its keys, the keys, and its arguments."""
+    if len(shown) < 2 or not re.fullmatch(r"[0-9]{1,4}", shown[1]):
+        return ""
+    arguments = shown[2 + int(shown[1]) :]
+    return arguments[0] if arguments and _SCRIPT_OPERATION.fullmatch(arguments[0]) else ""
+
+
+def _hash_script(source: bytes) -> str:
+    return hashlib.sha1(source, usedforsecurity=False).hexdigest()[:_HASH_CHARS]
 
 
 def format_arguments(items: Sequence[bytes], secret_name: str = "") -> list[str]:
@@ -90,6 +133,8 @@ def _list_roles(name: str, arguments: Sequence[bytes]) -> Iterator[str]:
         layout = f"k{'o' * _count_options(_XADD_OPTIONS, arguments)}|fv"
     elif name == "SET":
         layout = "kv" + "".join("v" if word.upper() in _COMPARISONS else "o" for word in arguments[1:]) + "|o"
+    elif name == "MSETEX" and arguments and re.fullmatch(rb"\d{1,4}", arguments[0]):
+        layout = f"o{'kv' * int(arguments[0])}|o"
     elif name == "ZADD":
         layout = f"k{'o' * _count_options(_ZADD_OPTIONS, arguments)}|ov"
     elif name.startswith(("EVAL", "FCALL")) and arguments[1:] and re.fullmatch(rb"\d{1,4}", arguments[1]):

@@ -2,14 +2,17 @@
 
 # ruff: noqa: S608 - no statement here is ever run
 
+import hashlib
+
 import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.external.app.plan import build_plan
+from cluster.external.app.runs import Fault
 from cluster.telemetry.traffic import RequestsLogged
-from tests.cluster.external.app.traffic import FILE, USER, Traffic, find_cell
+from tests.cluster.external.app.traffic import FILE, USER, WORKER, Traffic, find_cell
 from tests.cluster.net.decoding.conversations import resp
 
 DEBIT = "UPDATE accounts SET balance = balance - 1 WHERE id = 7"
@@ -96,6 +99,66 @@ def test_updates_of_one_table_are_told_apart_by_a_column():
     plan = traffic.plan("UPDATE")
     assert [row.name for row in plan.rows] == ["UPDATE orders; COMMIT (attempts)", "UPDATE orders; COMMIT (status)"]
     assert find_cell(plan, "worker to db: UPDATE orders; COMMIT (status): crash")
+
+
+def hash_script(source):
+    return hashlib.sha1(source.encode(), usedforsecurity=False).hexdigest()
+
+
+def test_label_says_what_a_script_or_a_long_statement_does():
+    release = "if redis.call('get', KEYS[1]) then redis.call('del', KEYS[1]) end"
+    move = "redis.call('get') redis.call('llen') redis.call('lpop') redis.call('hset') redis.call('zadd')"
+    traffic = Traffic()
+    traffic.call("EVALSHA", hash_script(release), "1", "lock:7", reply=b"-NOSCRIPT No matching script\r\n")
+    traffic.call("SCRIPT", "LOAD", release)
+    traffic.call("EVAL", move, "1", "jobs", source=USER)
+    traffic.call("EVALSHA", hash_script(move), "1", "jobs")
+    for digest in ("12ab345", "fdacc35"):
+        traffic.call("EVALSHA", digest, "1", "unseen")
+    traffic.transact("WITH due AS (SELECT id FROM jobs FOR UPDATE SKIP LOCKED) DELETE FROM jobs USING due")
+    traffic.transact("WITH due AS (SELECT id FROM orders) TABLE due")
+    assert [row.name for row in traffic.plan("worker to").rows] == [
+        "EVALSHA <get,del> lock:?",
+        "SCRIPT LOAD",
+        "EVALSHA <lpop,hset,…> jobs",
+        "EVALSHA unseen (12ab345)",
+        "EVALSHA unseen (fdacc35)",
+        "DELETE jobs; COMMIT",
+        "SELECT orders; COMMIT",
+    ]
+
+
+def send_renamed_requests(traffic):
+    for _ in range(3):
+        for operation in ("fetch", "ack"):
+            script = resp("EVALSHA", "fdacc35", "1", "jobs", operation)
+            traffic.talk(resp("MULTI") + script + resp("EXEC"), b"+OK\r\n+QUEUED\r\n*1\r\n:1\r\n")
+        traffic.talk(resp("GET", "price") + resp("PUBLISH", "prices", "7"), b":7\r\n:1\r\n")
+        traffic.call("MSETEX", "1", "job:7", "done", "EX", "9")
+        traffic.call("MSETEX", "1", "order:7", "paid", "EX", "9")
+    return traffic
+
+
+@pytest.mark.parametrize(
+    ("former", "names"),
+    [
+        ("EVALSHA fdacc35 jobs", ["EVALSHA jobs (fetch)", "EVALSHA jobs (ack)"]),
+        ("GET price +1", ["PUBLISH prices +1"]),
+        ("MSETEX ?", ["MSETEX job:?", "MSETEX order:?"]),
+    ],
+)
+def test_former_name_selects_the_rows_that_have_replaced_it(former, names):
+    plan = send_renamed_requests(Traffic()).plan(f"worker to db: {former}: crash")
+    assert [cell.describe() for cell in plan.cells] == [f"worker to db: {name}: crash" for name in names]
+
+
+@pytest.mark.parametrize(
+    ("point", "text"),
+    [("@9606c4eb/2", "EXEC (EVALSHA fdacc35 jobs (ack))"), ("@35c300b9/4", "MSETEX 1 order:7 paid EX 9")],
+)
+def test_point_of_an_earlier_release_counts_all_requests_with_its_coarse_shape(point, text):
+    fault = Fault(verb="lose-response", targets=(WORKER,), after=f"label {point}", at_us=0, tail_us=0)
+    assert [struck for _, struck in send_renamed_requests(Traffic(fault)).struck] == [text]
 
 
 def test_mistyped_pattern_is_an_error_even_if_another_matches():

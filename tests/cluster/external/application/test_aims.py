@@ -10,7 +10,7 @@ from cluster.external.application.patterns import Pattern, Write
 from cluster.server_file.model import Server
 from cluster.telemetry.servers import build_server_dialect
 from tests.cluster.external.application.stage import Stage
-from tests.cluster.net.decoding.conversations import CLIENT, READY, STARTUP, decode, pg, resp
+from tests.cluster.net.decoding.conversations import CLIENT, READY, STARTUP, Recorder, decode, pg, post, resp
 
 POLL = resp("LPOP", "jobs")
 NOTHING, JOB = b"$-1\r\n", b"$2\r\nJ7\r\n"
@@ -36,6 +36,25 @@ NOTHING, JOB = b"$-1\r\n", b"$2\r\nJ7\r\n"
 def test_corrected_matching_leaves_old_repros_alone(pattern, shapes, matches, matched):
     write = Write.build(shapes)
     assert (Pattern(pattern).matches(write), Pattern(pattern).matches_in_old_repro(write)) == (matches, matched)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "matches"),
+    [
+        ("POST /rpc; POST /log", True),
+        ("POST /rpc (getUser)", True),
+        ("(getUser)", True),
+        ("post … getUser", True),
+        ("POST /rpc (charge)", False),
+        ("GET user", False),
+    ],
+)
+def test_operation_counts_only_for_a_pattern_that_means_it(pattern, matches):
+    recorder = Recorder()
+    recorder.talk(post("/rpc", '{"jsonrpc": "2.0", "method": "getUser"}') + post("/log", ""))
+    [write] = recorder.writes
+    assert Pattern(pattern).matches(write) == matches
+    assert Pattern(write.label).matches(write)
 
 
 def test_long_paths_have_labels_of_their_own():

@@ -53,7 +53,7 @@ def test_unknown_format_keeps_its_text_and_noise_keeps_nothing():
 
 
 def test_binary_key_has_one_shape():
-    assert describe_command([b"GET", pickle.dumps("ann")]) == ("GET <binary ann>", "GET <binary>")
+    assert describe_command([b"GET", pickle.dumps("ann")])[:2] == ("GET <binary ann>", "GET <binary>")
 
 
 def test_omission_leaves_a_mark():

@@ -17,6 +17,7 @@ def test_only_the_values_of_a_secret_key_or_field_are_masked():
         "HMSET user:1 kind password name ann password *** age 7",
         "HMGET user:1 password name",
         "MSET token:U1 *** name:U1 ann",
+        "MSETEX 2 token:U1 *** name:U1 ann EX 60",
         "RPUSH tokens *** ***",
         "RPUSH jobs reset_password U1",
         "XADD secrets MAXLEN ~ 10 * U1 *** U2 ***",

@@ -44,11 +44,50 @@ def test_shape_is_the_same_for_any_id():
             resp("set", f"lock:{each}", each): "SET lock:?",
             resp("EVALSHA", "c3f8721cbb97", "1", f"job:{each}", each): "EVALSHA c3f8721 job:?",
             resp("EVALSHA", "c3f8721cbb97", "0", each): "EVALSHA c3f8721",
+            resp("EVALSHA", "c3f8721cbb97", "1", "jobs", "ack", each): "EVALSHA c3f8721 jobs (ack)",
+            resp("EVALSHA", "c3f8721cbb97", "1", "ack", "alice", each): "EVALSHA c3f8721 ack",
+            resp("MSETEX", "1", f"job:{each}", "v", "EX", "10"): "MSETEX job:?",
+            resp("ZUNION", "2", f"due:{each}", "late"): "ZUNION due:?",
             resp("XREADGROUP", "GROUP", "g", each, "STREAMS", "jobs", ">"): "XREADGROUP jobs",
             query(f"INSERT INTO t2 VALUES {rows} /* {each} */"): "INSERT INTO t2 VALUES (?)",
             query(f'SAVEPOINT "s{rng.randrange(999)}_x1"'): "SAVEPOINT ?",
         }
         assert [decode_request(data).shape for data in shapes] == list(shapes.values())
+
+
+@pytest.mark.parametrize(
+    ("document", "operation"),
+    [
+        ({"jsonrpc": "2.0", "method": "web3_sha3"}, "web3_sha3"),
+        ({"params": {"method": "card"}, "method": "tools/call", "id": 1}, "tools/call"),
+        ({"jsonrpc": "2.0", "method": "upload", "params": ["x" * 20_000]}, "upload"),
+        ([{"jsonrpc": "2.0", "method": name} for name in ("quote", "charge", "quote")], "charge, quote"),
+        ({"query": "query A { a } mutation B { b }", "operationName": "B"}, "B"),
+        ({"operationName": None, "query": "# pays\nmutation Pay($n: Int) { charge(n: $n) }"}, "Pay"),
+        ({"query": 'mutation ($to: In = {a: "b"}) {\n first: charge(to: $to) }'}, "charge"),
+        ({"query": "fragment F on Order { lines { n } }\nquery Orders { orders { ...F } }"}, "Orders"),
+        ({"query": "{order(id: 7) {total}}", "variables": {"query": "{other}"}}, "order"),
+        ({"operationName": "Feed_20240117", "extensions": {"persistedQuery": {}}}, "Feed_?"),
+        ({"id": 7, "method": "card"}, ""),
+        ({"log": {"jsonrpc": "2.0", "method": "charge"}}, ""),
+        ({"query": "mutation testing"}, ""),
+        ({"query": '{"match": "shoes"}'}, ""),
+        ({"query": '{job="api"}'}, ""),
+        ({"query": {"match": {"title": "shoes"}}}, ""),
+    ],
+    ids=lambda each: each if isinstance(each, str) else "",
+)
+def test_shape_has_the_operation_of_json_rpc_or_graphql(document, operation):
+    request = decode_request(post("/api", json.dumps(document)))
+    assert request.shape == (f"POST /api ({operation})" if operation else "POST /api")
+    assert request.text.startswith(request.shape)
+
+
+def test_graphql_operation_can_be_in_the_url_or_be_the_whole_body():
+    assert decode_request(b"GET /api?query=%7Borders%7Bid%7D%7D HTTP/1.1\r\n\r\n").shape == "GET /api (orders)"
+    assert decode_request(b"GET /api?query=shoes HTTP/1.1\r\n\r\n").shape == "GET /api"
+    bare = post("/api", "mutation Pay { charge }", "Content-Type: application/graphql\r\n")
+    assert decode_request(bare).shape == "POST /api (Pay)"
 
 
 @pytest.mark.parametrize(
