@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.app.labels import choose_tags, name_statement, name_unit
+from cluster.external.app.labels import list_former_names, name_rows, name_statement
 from cluster.external.app.runs import Fault, Run
 from cluster.external.app.units import Unit, list_units
 from cluster.external.application.patterns import Pattern, Write
@@ -49,6 +49,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         label, tag: See `labels`.
         count: How often the baseline has sent it.
+        former: The row with its former name, which `--only` accepts too. See `labels`.
     """
 
     caller: str
@@ -58,6 +59,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     shapes: tuple[str, ...] = ()
     may_write: bool = False
     count: int = 0
+    former: Row | None = None
 
     @property
     def route(self) -> str:
@@ -85,6 +87,8 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
 
     def is_selected_by(self, pattern: str) -> bool:
         """Match the cell's name, its row and heading as the table shows them, or its whole shapes."""
+        if self.row.former and msgspec.structs.replace(self, row=self.row.former).is_selected_by(pattern):
+            return True
         row = self.row
         heading = "crash after" if self.column is Column.CRASH else self.column
         texts = [self.describe(), f"{row.route} {row.name} {heading}", " ".join((row.route, *row.shapes, heading))]
@@ -187,19 +191,22 @@ class _Planner:
 
     def list_request_cells(self) -> Iterator[Cell]:
         examples = [units[0] for units in self.kinds]
-        labels = [name_unit(unit) for unit in examples]
-        names = [f"{self._name_route(unit)} {label}" for unit, label in zip(examples, labels, strict=True)]
-        for units, label, tag in zip(self.kinds, labels, choose_tags(names, examples), strict=True):
+        routes = list(map(self._name_route, examples))
+        names = name_rows(routes, examples, self._baseline.requests)
+        for units, name, former in zip(self.kinds, names, list_former_names(routes, examples), strict=True):
             example = units[0]
             row = Row(
                 caller=self._name_table(example.source),
                 target=self._name_table(example.target),
-                label=label,
-                tag=tag,
+                label=name.label,
+                tag=name.tag,
                 shapes=example.shapes,
                 may_write=example.may_write,
                 count=len(units),
             )
+            if former != name:
+                former_row = msgspec.structs.replace(row, label=former.label, tag=former.tag, shapes=former.shapes)
+                row = msgspec.structs.replace(row, former=former_row)
             yield from self._list_cells(row, units)
 
     def _list_cells(self, row: Row, units: list[Unit]) -> Iterator[Cell]:
