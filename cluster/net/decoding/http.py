@@ -31,6 +31,7 @@ _HEALTH_CHECK = re.compile(
       | (?: \S* / (?:-|_?api|v\d|_?healthz?|_?status|probes?|internal) )? / (?:ready|live|ping)
     ) /?"""
 )
+_HEALTH_OPERATIONS = ("ping", "health", "__typename")
 _EMPTY_BODIES = (b"[]", b"{}", b"null")
 _EMPTY_BYTES_MAX = 64  # with white space
 _GZIP_OR_ZLIB = 32 + zlib.MAX_WBITS
@@ -78,6 +79,7 @@ class HttpDecoder:
             item=path if path != subject else "",  # without an ID, it may be a collection
             is_whole=is_whole(text),
             coarse_shape=shape,
+            is_housekeeping=operation in _HEALTH_OPERATIONS,
         )
         request = self._reporter.report_request(
             description, is_routine=is_routine, blocks="maybe" if may_be_long_poll else "no", is_to_database=False

@@ -44,6 +44,7 @@ class Description(NamedTuple):
     old_shape: str = ""
     coarse_shape: str = ""
     script_hash: str = ""
+    is_housekeeping: bool = False
 
 
 class Request(Struct, frozen=True):
@@ -63,6 +64,12 @@ class Request(Struct, frozen=True):
     old_shape: str = ""  # what the patterns of repros up to format 12 expect, if that differs
     coarse_shape: str = ""
     script_hash: str = ""
+    # It shows no work either, like a pool's reset. But a fault can strike it, and may then cause a retry of the work.
+    is_housekeeping: bool = False
+
+    @property
+    def shows_work(self) -> bool:
+        return not (self.is_routine or self.is_framing or self.is_housekeeping)
 
 
 class Settlement(NamedTuple):
@@ -131,6 +138,7 @@ class Reporter:
             old_shape=self._clean(description.old_shape),
             coarse_shape=self._clean(description.coarse_shape) if description.coarse_shape != description.shape else "",
             script_hash=description.script_hash,
+            is_housekeeping=description.is_housekeeping,
         )
         self._sent_count += 1
         self.events.append(RequestEvent("sent", request))

@@ -324,6 +324,7 @@ def _describe_resumption(first: Description) -> Description:
         access="call" if first.access == "call" else "read",
         subject=first.subject,
         old_shape=first.old_shape or first.shape,
+        is_housekeeping=first.is_housekeeping,
     )
 
 

@@ -37,6 +37,9 @@ _INLINE_WORD = re.compile(rb""""((?>[^"\\]|\\.)*+)"|'([^']*)'|(\S+)""")
 _QUOTED_ARGUMENTS = re.compile(rb"(?s)(?<!\w)['`].*")  # an error can repeat a password
 _SUBSCRIPTION = re.compile(rb"[ps]?(?:un)?subscribe")
 _ROUTINE = ("AUTH", "CLIENT", "COMMAND", "HELLO", "INFO", "PING", "QUIT", "READONLY", "SELECT")
+# Clients send these to find a server, to test a connection, or to prepare for the application's commands.
+_HOUSEKEEPING = re.compile(r"ASKING|CLUSTER|CONFIG|ECHO|READWRITE|RESET|ROLE|SENTINEL|TIME|[PS]?(?:UN)?SUBSCRIBE")
+_PREPARATIONS = ("FUNCTION LIST", "FUNCTION LOAD", "SCRIPT EXISTS", "SCRIPT LOAD")
 _FRAMING = ("DISCARD", "MULTI", "UNWATCH", "WATCH")
 _BLOCKING = re.compile(r"B[LRZ]M?(?:POP|MOVE)\w*|XREAD\w*|WAIT\w*")
 _RETURNING_WRITE = re.compile(r"GET|POP|MOVE")  # the other writes return a count or a status
@@ -117,6 +120,7 @@ class RedisDecoder:
         if name == "EXEC" and self._queued:
             text = shape = f"EXEC ({', '.join(self._queued)})"
             coarse_shape = f"EXEC ({', '.join(self._queued_coarse)})"
+        executed = (self._queued or []) if name == "EXEC" else [shape]
         if name in ("MULTI", "EXEC", "DISCARD", "RESET"):
             self._queued = [] if name == "MULTI" else None
             self._queued_coarse = []
@@ -138,6 +142,7 @@ class RedisDecoder:
             is_whole=is_whole(text),
             coarse_shape=coarse_shape,
             script_hash=command.script_hash,
+            is_housekeeping=all(map(_is_housekeeping, executed)),
         )
         request = self._reporter.report_request(
             description,
@@ -221,6 +226,13 @@ class RedisDecoder:
         if reply.marker == b"*" and len(reply.error_codes) < PENDING_MAX:
             return self.fates.handle_exec(request, reply.error_codes)
         return self.fates.handle_failed_exec(request, is_discarded=reply is _NIL or error_code == b"EXECABORT")
+
+
+def _is_housekeeping(shape: str) -> bool:
+    if shape in _PREPARATIONS:
+        return True
+    name = shape.partition(" ")[0]
+    return (name in _ROUTINE or bool(_HOUSEKEEPING.fullmatch(name))) and find_access(shape) != "write"
 
 
 def _add_shape(shapes: list[str], shape: str) -> None:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from cluster.net.decoding.model import TEXT_CHARS_MAX, Description
 from cluster.net.decoding.postgres_types import decode_bytea
+from cluster.net.decoding.sql_housekeeping import is_housekeeping
 from cluster.net.decoding.sql_steps import Step, find_access, list_steps
 from cluster.net.decoding.sql_subjects import Subject, find_subject
 from cluster.net.decoding.sql_tokens import SLOT, Token, split_as_in_old_repros, split_tokens
@@ -52,6 +53,7 @@ class _Outline(NamedTuple):
     access: RequestAccess
     subject: Subject
     lacks_end: bool
+    is_housekeeping: bool
 
 
 class _Parsed(NamedTuple):
@@ -80,6 +82,7 @@ def describe_statement(
         item=_format_item(outline.subject, values),
         is_whole=has_all_values and is_whole(" ".join(values.values())),
         old_shape=old_shape,
+        is_housekeeping=outline.is_housekeeping,
     )
     return description, outline.steps
 
@@ -148,6 +151,7 @@ def _build_outline(parts: tuple[str, ...], is_cut: bool) -> _Outline:
         access=find_access(steps),
         subject=find_subject(words),
         lacks_end=is_cut or bool(_COPY_FROM_CLIENT.search(template)),
+        is_housekeeping=not is_cut and is_housekeeping(words),
     )
 
 

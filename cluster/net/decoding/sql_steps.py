@@ -76,7 +76,7 @@ def list_steps(words: Sequence[str], *, is_cut: bool) -> tuple[Step, ...]:
         elif word == "atomic" and statements[-1][-2:] == ["begin", "atomic"]:
             is_cut = True  # a function's body follows, with semicolons of its own
             break
-    steps = [_classify(statement) for statement in statements[:_STEPS_MAX] if statement]
+    steps = [classify_statement(statement) for statement in statements[:_STEPS_MAX] if statement]
     if is_cut and steps and steps[-1].access != "write":
         steps.pop()
     if is_cut or len(statements) > _STEPS_MAX:
@@ -91,7 +91,7 @@ def find_access(steps: Sequence[Step]) -> RequestAccess:
     return next((access for access in ranking if access in accesses), "read")
 
 
-def _classify(words: list[str]) -> Step:
+def classify_statement(words: list[str]) -> Step:
     if control := _classify_control(words):
         return control
     first = words[0]

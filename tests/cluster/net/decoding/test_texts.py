@@ -161,3 +161,44 @@ def test_only_setup_and_health_checks_are_routine():
     routine = [query("select 1"), query("SET x = 1"), resp("PING"), b"GET /healthz HTTP/1.1\r\n\r\n"]
     work = [query("select 1 from t"), query("SET x = 1; DELETE FROM t"), resp("SET", "k", "v"), post("/ready", "")]
     assert [data for data in routine + work if decode_request(data).is_routine] == routine
+
+
+HOUSEKEEPING = {
+    "asyncpg's pool": query("SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;"),
+    "asyncpg's setting": query("SELECT current_setting('jit') AS cur, set_config('jit', 'off', false) AS new"),
+    "asyncpg's types": query(
+        "WITH RECURSIVE tree(oid) AS (SELECT oid FROM (SELECT * FROM pg_catalog.pg_type) t) SELECT * FROM tree"
+    ),
+    "psycopg's pool": query(""),
+    "psycopg's types": query("SELECT t.oid FROM pg_type t JOIN pg_namespace ns ON typnamespace = ns.oid"),
+    "SQLAlchemy": query("select pg_catalog.version()"),
+    "a ping in a transaction": query("BEGIN; SELECT 1 AS one; ROLLBACK"),
+    "a listener": query("LISTEN jobs"),
+    "a script's source": resp("SCRIPT", "LOAD", "return 1"),
+    "a cluster client": resp("CLUSTER", "SLOTS"),
+    "a sentinel client": resp("SENTINEL", "get-master-addr-by-name", "main"),
+    "a subscriber": resp("SUBSCRIBE", "jobs"),
+    "a ping in MULTI": resp("MULTI") + resp("PING") + resp("EXEC"),
+    "GraphQL": post("/graphql", '{"query": "{__typename}"}'),
+}
+WORK = {
+    "a read after a setting": query("RESET ALL; SELECT * FROM orders"),
+    "a function": query("SELECT fetch_job()"),
+    "a function's rows": query("SELECT * FROM fetch_job()"),
+    "a lock": query("SELECT pg_try_advisory_lock(7)"),
+    "a table named like a catalog": query("SELECT * FROM pg_search_documents"),
+    "a join with a catalog": query("SELECT * FROM pg_class JOIN (SELECT * FROM orders) o ON true"),
+    "a shadowed table": query("WITH jobs AS (SELECT * FROM jobs) SELECT * FROM jobs"),
+    "a copy of a catalog": query("SELECT * INTO saved FROM pg_class"),
+    "an unseen end": query(f"SELECT now(), '{'x' * 20_000}' FROM orders"),
+    "a change of a setting": resp("CONFIG", "SET", "maxmemory", "1"),
+    "a read in MULTI": resp("MULTI") + resp("PING") + resp("GET", "k") + resp("EXEC"),
+}
+
+
+def test_housekeeping_of_clients_and_pools_shows_no_work():
+    working = []
+    for name, data in (HOUSEKEEPING | WORK).items():
+        if any(event.request.shows_work for event in decode([(CLIENT, data)])):
+            working.append(name)
+    assert working == list(WORK)
