@@ -86,7 +86,7 @@ class WorkTally:
         if request.shape != LOGIN and (served := self._last_served.get(route)):
             served.aftermath.failed_connections = 0  # a caller may try `::1` in vain before each connection
             served.aftermath.unconnected_us = 0
-        purpose: Purpose = "routine" if request.is_routine or request.is_framing else "real"
+        purpose: Purpose = "real" if request.shows_work else "routine"
         return self._begin(route, request.shape, purpose, request.blocks, now_us)
 
     def _begin(self, route: Route, shape: str, purpose: Purpose, blocks: Blocking, now_us: Micros) -> Attempt:

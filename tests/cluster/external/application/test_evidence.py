@@ -13,6 +13,7 @@ DELETE = (pg("Q", "DELETE FROM t"), pg("C", "DELETE 1") + READY)
 BAD_DELETE = (pg("Q", "DELETE FROM t"), pg_error("no table") + READY)
 BEGIN = (pg("Q", "BEGIN"), pg("C", "BEGIN") + READY)
 ROLLBACK = (pg("Q", "ROLLBACK"), pg("C", "ROLLBACK") + READY)
+RESET = (pg("Q", "SELECT pg_advisory_unlock_all(); RESET ALL"), pg("C", "SELECT 1") + pg("C", "RESET") + READY)
 
 
 def weigh(conversation, count, **facts):
@@ -27,6 +28,7 @@ def weigh(conversation, count, **facts):
     [
         ((*LOGIN, *BAD_DELETE), "ERROR: no table"),
         ((*LOGIN, *BEGIN, *BAD_DELETE, *ROLLBACK), "ERROR: no table"),
+        ((*LOGIN, *BAD_DELETE, *RESET), "ERROR: no table"),
         ((*LOGIN, parse("s", "DELETE FROM t") + SYNC, pg_error("no table") + READY), "ERROR: no table"),
         ((*LOGIN[:3], pg_error("no such role", "FATAL")), "FATAL: no such role"),
         ((resp("MULTI") + resp("INCR", "n") + resp("EXEC"), b"+OK\r\n+QUEUED\r\n*-1\r\n"), "nil"),
