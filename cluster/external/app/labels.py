@@ -26,6 +26,7 @@ _OPERATION: Final = re.compile(r" \(([^()]+)\)$")
 _SCRIPT_CALL: Final = re.compile(r"EVAL(?:SHA)?(?:_RO)?")
 _SCRIPT_COMMANDS: Final = re.compile(r"<([\w,]+)>")
 _SQL_PREAMBLES: Final = ("WITH", "BEGIN", "START", "SAVEPOINT")  # the verb comes later
+# allow(prose): parses SQL
 _SQL_WRITE: Final = re.compile(r"(?i)(?<!for )(?<!key )\b(?:insert|update|delete|merge)(?= )")
 
 

@@ -32,6 +32,7 @@ _LABEL_SHAPES_MAX: Final = 3
 _COMMITS: Final = ("COMMIT", "END")  # alone, they do not say which transaction they end
 _COMMIT_WORD: Final = re.compile(r"(?i)\bcommit\b")
 # Redis has a `SET` too, but its shape has only two words.
+# allow(prose): parses SQL
 _SQL_START: Final = re.compile(r"(?i)(?:select|insert|update|merge|with|begin|start|create|alter|\w+ from|set \S+) ")
 _DATA_SUFFIX: Final = re.compile(r"(?i)\s+returns\s+data$")
 _POINT_SUFFIX: Final = re.compile(r"\s@([0-9a-f]{8})/([0-9]{1,9})((?:![0-9a-f]{8})*)$")
