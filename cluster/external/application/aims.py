@@ -72,9 +72,13 @@ def list_candidates(command: model.Aimable) -> tuple[str, ...]:
 class Aims:
     """For each write, call `find`, then `prepare` if there is an aim, and then `record`."""
 
-    def __init__(self, tally: WorkTally, *, is_old_repro: bool = False) -> None:
+    def __init__(self, tally: WorkTally, *, is_old_repro: bool = False, is_repro_13: bool = False) -> None:
         self._tally = tally
-        self._matches = Pattern.matches_in_old_repro if is_old_repro else Pattern.matches
+        self._matches = Pattern.matches
+        if is_old_repro:
+            self._matches = Pattern.matches_in_old_repro
+        elif is_repro_13:
+            self._matches = Pattern.matches_in_repro_13
         self.waiting: list[Aim] = []
         self._matched: set[int] = set()  # the IDs of the waiting aims that any write has matched
         self._counts = defaultdict[NodeId, Counter[Write]](Counter)

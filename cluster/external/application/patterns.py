@@ -129,6 +129,13 @@ class Pattern(NamedTuple):
             return any(map(_has_commit, shapes))
         return self._occurs_in("; ".join(shapes))
 
+    def matches_in_repro_13(self, write: Write) -> bool:
+        """Match without operations, and `COMMIT` only as a whole word, even in a path."""
+        write = write.coarse or write
+        if _simplify(self.text) == "commit":
+            return any(map(_COMMIT_WORD.search, (*write.shapes, *write.sent)))
+        return self.matches(write)
+
     def matches_in_old_repro(self, write: Write) -> bool:
         """Match as in the repros up to format 12, whose faults must strike the same requests again."""
         text = "; ".join(write.old_shapes)

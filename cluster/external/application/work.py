@@ -86,8 +86,12 @@ class WorkTally:
         if request.shape != LOGIN and (served := self._last_served.get(route)):
             served.aftermath.failed_connections = 0  # a caller may try `::1` in vain before each connection
             served.aftermath.unconnected_us = 0
-        purpose: Purpose = "real" if request.shows_work else "routine"
-        return self._begin(route, request.shape, purpose, request.blocks, now_us)
+        shape = request.shape
+        shows_work = request.shows_work
+        if not self._knows_standbys:  # the kinds decide how long a run waits for recovery
+            shape = request.coarse_shape or shape
+            shows_work = not (request.is_routine or request.is_framing)
+        return self._begin(route, shape, "real" if shows_work else "routine", request.blocks, now_us)
 
     def _begin(self, route: Route, shape: str, purpose: Purpose, blocks: Blocking, now_us: Micros) -> Attempt:
         if not self.is_counting:

@@ -104,7 +104,8 @@ class ServerRun(Run):
         self._roles = StatedRoles(engine.states.tracker)
         find_current_leader = partial(find_leader, self._events, self._roles)
 
-        aims = Aims(engine.tally, is_old_repro=not setup.follows_requests)
+        is_repro_13 = not setup.options.has_refined_recovery
+        aims = Aims(engine.tally, is_old_repro=not setup.follows_requests, is_repro_13=is_repro_13)
         create_striker = partial(ServerStriker, find_leader=find_current_leader)
         self._commands = CommandRunner(
             setup, engine, self._nodes, self._checkers, self._events, self.clock, create_striker, aims

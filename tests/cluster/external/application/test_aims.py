@@ -57,6 +57,11 @@ def test_operation_counts_only_for_a_pattern_that_means_it(pattern, matches):
     assert Pattern(write.label).matches(write)
 
 
+def test_commit_is_a_whole_word_in_a_repro_of_format_13():
+    writes = [Write.build([shape]) for shape in ("POST /commits", "POST /commit")]
+    assert [Pattern("commit").matches_in_repro_13(write) for write in writes] == [False, True]
+
+
 def test_long_paths_have_labels_of_their_own():
     pay, refund = (Write.build([f"POST /{'very/long/' * 7}{verb}"]) for verb in ("pay", "refund"))
     assert not Pattern(pay.label).matches(refund)

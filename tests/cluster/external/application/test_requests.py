@@ -3,8 +3,10 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cluster.external.application.kinds import Route
+from cluster.external.application.work import WorkTally
 from tests.cluster.external.application.stage import Stage
-from tests.cluster.net.decoding.conversations import CLIENT, CONVERSATIONS
+from tests.cluster.net.decoding.conversations import CLIENT, CONVERSATIONS, decode, post
 
 
 def test_fault_can_strike_the_last_response_that_can_be_decoded():
@@ -34,3 +36,11 @@ def test_no_request_is_left_waiting_after_its_connection_has_closed(name, data):
     reader.close(stage.now_us)
     assert [each for each in stage.work.stalled if each.waiting_since_us] == []
     assert all(kind.unread <= kind.failed for kind in stage.work.kinds)
+
+
+def test_old_repro_counts_all_operations_of_a_path_as_one_kind():
+    tally = WorkTally((), knows_standbys=False)
+    tally.is_counting = True
+    [event] = decode([(CLIENT, post("/rpc", '{"jsonrpc": "2.0", "method": "ping"}'))])
+    tally.begin(Route("n2", "n1.http"), event.request, 1)
+    assert [(kind.shape, kind.purpose) for kind in tally.summarize(2).kinds] == [("POST /rpc", "real")]
