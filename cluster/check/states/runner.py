@@ -10,7 +10,7 @@
         --- FAIL: TestAgree/a (0.05s)       the only failure that counts
 
 Without -v, only a failure names its test, and 6.5840's tester prints "... Passed". A test that ends its process, as
-`log.Fatalf` does, has no result of its own. Of other runners, only the summary of a failed run is recognized.
+`log.Fatalf` does, has no result of its own. Of other runners, only the summary is recognized.
 """
 
 # allow-file(prose): parses the output of test runners
@@ -47,6 +47,12 @@ _OTHER_RUNNER_FAILURE: Final = re.compile(
     r"FAILED \((?:failures|errors)=\d.*"  # unittest
     r"|FAILED \S+\.py::.*|[1-9]\d* failed(?:, \d+ \w+)* in \d+\.\d+s"  # pytest
     r"|test \S+ \.\.\. FAILED|test result: FAILED\. \d+ passed; \d+ failed|error: test failed(?=, to rerun))"  # Cargo
+)
+_OTHER_RUNNER_PASS: Final = re.compile(
+    rf"{_PREFIX}(?:"
+    r"Ran [1-9]\d* tests? in \d+\.\d+s$"  # unittest, whose next line is OK or FAILED
+    r"|(?:=+ )?[1-9]\d* passed(?:, \d+ (?!errors?\b)\w+(?: passed)?)* in \d+\.\d+s"  # pytest
+    r"|test result: ok\. [1-9]\d* passed)"  # Cargo, which prints `0 passed` for a target without tests
 )
 # A test can also print these about another process, so a later pass overrules them.
 _CRASH: Final = re.compile(rf"{_PREFIX}((?:panic|fatal error): .+|(?:\^C)?signal: [a-z ()]+$)")
@@ -278,7 +284,7 @@ class RunnerOutput:
         elif _EXIT.match(line):
             self._last_words = self._last_words or self._read_last_line()
             return
-        elif _PASS.match(line):
+        elif _PASS.match(line) or (not self._running and _OTHER_RUNNER_PASS.match(line)):
             self._last_words = None
         self._last_line = line
 

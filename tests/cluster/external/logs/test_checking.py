@@ -187,6 +187,30 @@ def test_crash_of_a_child_process_is_overruled_by_a_pass():
     assert decide(read(run("T"), election(), "fatal error: x", "exit status 2", "--- PASS: T (1.00s)", "PASS")) == PASS
 
 
+@pytest.mark.parametrize("prefix", ["", "2026-01-05T10:00:00.1Z "])
+@pytest.mark.parametrize(
+    ("summary", "verdict"),
+    [
+        (["==== 1 passed in 0.50s ===="], PASS),
+        (["2 passed, 1 skipped, 1 xfailed, 3 warnings in 61.02s (0:01:01)"], PASS),
+        (["test result: ok. 3 passed; 0 failed; 0 ignored"], PASS),
+        (["Ran 1 test in 0.502s", "OK"], PASS),
+        (["Ran 1 test in 0.502s", "FAILED (failures=1)"], UNKNOWN),
+        (["==== 1 failed, 1 passed in 0.50s ===="], UNKNOWN),
+        (["==== 1 passed, 1 error in 0.50s ===="], UNKNOWN),
+        (["==== 1 skipped in 0.50s ===="], UNKNOWN),
+        (["test result: ok. 0 passed; 0 failed; 0 ignored"], UNKNOWN),
+        (["test result: ok. 3 passed; 0 failed; 0 ignored", "signal: killed"], UNKNOWN),
+    ],
+)
+def test_killed_node_is_overruled_only_by_a_later_pass_of_another_runner(prefix, summary, verdict):
+    assert decide(read(prefix + line for line in [*election(), "n2 | signal: killed", *summary])) == verdict
+
+
+def test_pass_of_another_runner_inside_a_go_test_does_not_overrule_its_crash():
+    assert decide(read(run("T"), election(), "fatal error: x", "1 passed in 0.50s")) == UNKNOWN
+
+
 def test_failed_test_without_state_lines_does_not_pass_or_borrow_other_nodes():
     report = read(run("T"), election(), "--- PASS: T (1.00s)", run("U"), "--- FAIL: U (0.00s)")
     assert (decide(report), report.first_failure.name, report.shown.failure) == (UNKNOWN, "U", None)
