@@ -17,7 +17,7 @@ from cluster.commands.verbs import select_verbs
 from cluster.core.types import NodeId
 from cluster.server_file.model import Action, Server, ServerFile
 from cluster.server_file.passwords import PART_CHARS_MIN, list_spellings
-from cluster.server_file.placeholders import list_passwords
+from cluster.server_file.placeholders import list_passwords, list_tokens
 from cluster.telemetry.history_line import SINGLE_WRITER_KEY_PREFIX
 from cluster.telemetry.servers import build_server_dialect
 
@@ -87,6 +87,14 @@ class TargetKind:
     def list_secrets(self) -> tuple[str, ...]:
         """Return the values to keep out of repros and pages: the passwords, and those of `{env.NAME}`."""
         return ()
+
+    def list_tokens(self) -> tuple[str, ...]:
+        """Return the secrets that are masked only because they are tokens. Repros up to format 13 contain them."""
+        return ()
+
+    def list_other_secrets(self) -> tuple[str, ...]:
+        tokens = self.list_tokens()
+        return tuple(secret for secret in self.list_secrets() if secret not in tokens)
 
 
 class MessageNodes(TargetKind):
@@ -170,8 +178,15 @@ class Servers(TargetKind):
         return list_passwords(self._file)
 
     def list_secrets(self) -> tuple[str, ...]:
+        return list_spellings([*self.list_passwords(), *self._list_host_values()])
+
+    def list_tokens(self) -> tuple[str, ...]:
+        from_host = list_spellings(self._list_host_values())
+        return tuple(token for token in list_tokens(self._file) if token not in from_host)
+
+    def _list_host_values(self) -> list[str]:
         variables = (value for name, value in self._file.constants.items() if name.startswith("env."))
-        return list_spellings([*self.list_passwords(), *(value for value in variables if len(value) >= PART_CHARS_MIN)])
+        return [value for value in variables if len(value) >= PART_CHARS_MIN]
 
 
 MESSAGE_NODES = MessageNodes()

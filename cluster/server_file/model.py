@@ -169,8 +169,8 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         is_on_localhost: Whether its `address` key says localhost, which can mean 127.0.0.1 or ::1.
         proxy_port: The fixed number of the proxy port of `client_port`, or 0 for a free one.
         password: The password of its workload client, and the value of `{password}`.
-        passwords: The texts to mask in its command line: all of the file's passwords. Set by expansion.
-        masked: The texts to mask in its output: those, and each `{env.NAME}` that is named like a secret.
+        passwords: All of the file's passwords, and each `{env.NAME}` that is named like a secret. Set by expansion.
+        masked: The texts to mask in its command line and its output: those, and the file's tokens (see `tokens`).
         init: The command that prepares an empty data directory, before `command` runs.
         cwd: The directory in which `init` and `command` run, or "" for faultline's own.
         aliases: Its lower-case name, ID, ports and addresses, unless another server shares them. Set by expansion.

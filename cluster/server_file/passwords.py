@@ -71,7 +71,7 @@ _SQL_EXCERPT = re.compile(r"^(LINE \d+: \.\.\.).*")  # psql can start it in the 
 _SIMPLE_COMMAND = re.compile(
     r"""(?x) (?> [^;'"\\$`(){}\#<\n] | \\. | \$\w++(?!\$) | '[^']*' | " (?> [^"\\$`] | \\. | \$\w )*+ " )++ (?=;\s)"""
 )
-_URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)[^\s/\"]+(?=@)")
+_URL_PASSWORD = re.compile(r"(://[^\s/:@]*:)(?!\{)([^\s/\"]+)(?=@)")
 
 
 def list_spellings(passwords: Iterable[str]) -> tuple[str, ...]:
@@ -79,6 +79,10 @@ def list_spellings(passwords: Iterable[str]) -> tuple[str, ...]:
     spellings = set(filter(None, passwords))
     spellings |= {line for each in spellings for line in each.splitlines() if len(line) >= PART_CHARS_MIN}
     return tuple(sorted(spellings, key=lambda spelling: (-len(spelling), spelling)))
+
+
+def list_url_passwords(text: str) -> list[str]:
+    return [found[2] for found in _URL_PASSWORD.finditer(text)]
 
 
 def is_secret_variable(name: str, value: str) -> bool:

@@ -13,7 +13,7 @@ import difflib
 import itertools
 import re
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import TypeVar
 
 from msgspec.structs import replace
@@ -34,6 +34,7 @@ from cluster.server_file.model import (
     ServerFile,
 )
 from cluster.server_file.passwords import is_secret_variable, list_spellings
+from cluster.server_file.tokens import NamedValue, find_tokens, name_arguments
 from cluster.text.input_limits import NESTING_MAX, SERVER_EXPANDED_CHARS_MAX
 
 # Some servers add an offset to a declared port, such as 1 or 10,000, to get another one.
@@ -89,11 +90,32 @@ def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], r
     named = [*file.constants.items(), *(item for server in servers for item in server.env.items())]
     passwords = [value for name, value in named if name.lower().endswith("password")]
     passwords += (server.password for server in servers)
-    # A token that the file itself spells out, such as etcd's cluster token, is usually just an ID.
     from_host = {value for name, value in file.constants.items() if name.startswith("env.")}
-    tokens = {value for name, value in named if is_secret_variable(name.removeprefix("env."), value)} & from_host
-    masked = list_spellings([*passwords, *tokens])
+    passwords += {value for name, value in named if is_secret_variable(name.removeprefix("env."), value)} & from_host
+    masked = list_spellings([*passwords, *find_tokens(_list_named_values(file))])
     return tuple(replace(server, masked=masked, passwords=list_spellings(passwords)) for server in servers)
+
+
+def _list_named_values(file: ServerFile) -> Iterator[NamedValue]:
+    """Yield the parameters, variables and arguments, as far as they are known before the run."""
+    for name, value in file.constants.items():
+        if name.startswith("param."):
+            yield name.removeprefix("param."), value
+    for program in file.programs:
+        templates = [*program.env.items(), *name_arguments(program.command), *name_arguments(program.init)]
+        if program.client:
+            templates += name_arguments(program.client.command)
+        constants = file.constants | {"name": program.name, "index": str(program.index)}
+        for name, template in templates:
+            value = expand_constants(template, constants)
+            placeholders = {found["name"] for found in _PLACEHOLDER.finditer(template)}
+            # With a directory, a port or the run's ID, it is no secret itself. etcd's cluster token is `{run_id}`.
+            if "dir" in placeholders or not placeholders <= constants.keys():
+                yield "", value
+                continue
+            yield name, value
+            # As in `AUTH = "Bearer {param.login}"`.
+            yield from ((name, constants[each]) for each in placeholders if each.startswith("param."))
 
 
 def allocate_simulated(file: ServerFile, *, avoids_proxy_ports: bool = True) -> dict[NodeId, Allocation]:
@@ -115,6 +137,12 @@ def allocate_simulated(file: ServerFile, *, avoids_proxy_ports: bool = True) -> 
 def list_passwords(file: ServerFile) -> tuple[str, ...]:
     """Return `Server.masked`, with a simulated run's values for any placeholders."""
     return expand_servers(file, allocate_simulated(file), "sim")[0].masked
+
+
+def list_tokens(file: ServerFile) -> tuple[str, ...]:
+    """Return those of `list_passwords` that are masked only because they are tokens."""
+    server = expand_servers(file, allocate_simulated(file), "sim")[0]
+    return tuple(each for each in server.masked if each not in server.passwords)
 
 
 class _Expander:

@@ -41,6 +41,7 @@ _OUTPUT_FIELDS = {
     *("action_failures", "answer", "crash_details", "dead_thread", "description", "detail", "evidence", "hint"),
     *("message", "notes", "reason", "stopped_by", "text", "vacuous_reason", "warnings", "witness"),
 }
+_REQUEST_FIELDS = {"error", "item", "label", "pattern", "result", "shape", "subject", "text"}
 _IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
 _JSON_STRING = re.compile(r'"((?>[^"\\]|\\.)*+)("?)')  # a truncated value has no closing quote
 
@@ -49,6 +50,7 @@ class Redactor:
     """Use one instance for a whole run, because it numbers the values that would have the same mask.
 
     If the run `is_application`, its programs handle secrets that nobody has declared, so likely ones are masked too.
+    `request_secrets` are those of the `secrets` that the decoders have left in the requests.
     """
 
     def __init__(
@@ -58,11 +60,13 @@ class Redactor:
         masks_commands: bool = False,
         is_application: bool = False,
         keeps_values: bool = True,
+        request_secrets: Sequence[str] = (),
     ) -> None:
         self._is_application = is_application
         self._create_masker = partial(LogMasker, keeps_values=keeps_values)
         self._logs = defaultdict[str, LogMasker](self._create_masker)  # by node
         self._secrets = secrets
+        self._request_secrets = request_secrets
         self._command_secrets = secrets if masks_commands else ()  # a server's command arrives without its passwords
         self._distinctive = [secret for secret in secrets if not is_ordinary(secret)]
         self._numbers = defaultdict[str, dict[str, int]](dict)  # by masked and real value
@@ -77,6 +81,8 @@ class Redactor:
     def _visit(self, value: Any, field: str) -> Any:
         match value:
             case str():
+                if self._request_secrets and field in _REQUEST_FIELDS:
+                    value = mask_passwords(value, self._request_secrets)
                 text = mask_sentence(value, self._secrets) if field in _TEXT_FIELDS else value
                 return self._mask_undeclared(text) if field in _OUTPUT_FIELDS else text
             case int() | float() | None:  # most values, which need not try every case
@@ -98,7 +104,7 @@ class Redactor:
                 return value
             case FaultBegan() | ScriptLine() | MessagesLogged():  # a server's packets are logged without their data
                 return value
-            case RequestsLogged():  # the decoders have masked them
+            case RequestsLogged() if not self._request_secrets:  # the decoders have masked them
                 return value
             case StderrLine():
                 return self._mask_log_line(value)

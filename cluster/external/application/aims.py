@@ -15,7 +15,7 @@ earlier replies of its transaction can make it idle.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -24,6 +24,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.external.application.interception import Interception
 from cluster.external.application.patterns import Pattern, Write
 from cluster.external.application.points import NO_POINT, Point
+from cluster.server_file.passwords import is_ordinary, mask_passwords
 from cluster.telemetry.work import StruckRequest
 
 if TYPE_CHECKING:
@@ -70,10 +71,16 @@ def list_candidates(command: model.Aimable) -> tuple[str, ...]:
 
 
 class Aims:
-    """For each write, call `find`, then `prepare` if there is an aim, and then `record`."""
+    """For each write, call `find`, then `prepare` if there is an aim, and then `record`.
 
-    def __init__(self, tally: WorkTally, *, is_old_repro: bool = False, is_repro_13: bool = False) -> None:
+    The `secrets` are masked in the shapes, so a pattern that spells one out is masked likewise.
+    """
+
+    def __init__(
+        self, tally: WorkTally, *, is_old_repro: bool = False, is_repro_13: bool = False, secrets: Sequence[str] = ()
+    ) -> None:
         self._tally = tally
+        self._secrets = [secret for secret in secrets if not is_ordinary(secret)]  # a word can be a part of another
         self._matches = Pattern.matches
         if is_old_repro:
             self._matches = Pattern.matches_in_old_repro
@@ -100,6 +107,8 @@ class Aims:
     def _is_match(self, aim: Aim, write: Write, point: Point) -> bool:
         pattern = aim.pattern
         if pattern.point is None:
+            if self._secrets:
+                pattern = pattern._replace(text=mask_passwords(pattern.text, self._secrets))
             return self._matches(pattern, write)
         is_idle = aim.loses_request and point.replies in pattern.idle_replies
         return pattern.matches_point(point) and not is_idle

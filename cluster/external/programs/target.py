@@ -180,7 +180,7 @@ def describe_server(server: Server, allocation: Allocation) -> ServerInfo:
         group=server.group,
         ports=ports,
         client=client,
-        command=shlex.join(mask_passwords(word, server.passwords) for word in server.command)[:LINE_CHARS_MAX],
+        command=shlex.join(mask_passwords(word, server.masked) for word in server.command)[:LINE_CHARS_MAX],
         has_role=server.role is not None,
         client_address=ports[0].proxy_address if server.is_attached else server.address,
         data_dir=allocation.data_dir,

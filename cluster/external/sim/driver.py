@@ -108,6 +108,7 @@ def run_program(
             launcher.kind.list_passwords(),
             is_application=launcher.kind.is_application,
             keeps_values=launcher.kind.keeps_request_values,
+            request_secrets=() if setup.masks_tokens else launcher.kind.list_tokens(),
         )
         forward = None if listener is None else lambda item: listener(redactor.redact(item))
         run = _choose_run_class(launcher)(launcher, setup, forward, outputs, watch)

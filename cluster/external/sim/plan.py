@@ -301,6 +301,7 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         checks_recovery=True,
         rereads_missing=True,
         checks_writes=True,
+        masks_tokens=True,
         resolves_names=True,
         follows_requests=True,
     )

@@ -24,6 +24,7 @@ from cluster.external.sim.servers.files import load_simulated_servers
 from cluster.external.targets import kind_of
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.loading import is_server_file
+from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.specs import SEED_MAX
 from cluster.telemetry.verdict import ExitCode
 from tui.cli.app.commands import Commands
@@ -125,7 +126,10 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     params = dict(map(parse_param, options["param"]))
     if not is_server_file(path):
         raise UsageError(f"{path} is not a server file (FILE.toml); for an example, run `faultline examples app`")
-    check_file(load_servers(path, NO_WORKLOAD, params))
+    file = load_servers(path, NO_WORKLOAD, params)
+    check_file(file)
+    tokens = kind_of(file).list_tokens()  # a cell's name has them masked
+    table_options = table_options._replace(only=[mask_passwords(pattern, tokens) for pattern in table_options.only])
     is_real_time = options["real_time"] or _must_use_real_time()
     jobs = _choose_jobs(options, is_real_time=is_real_time)
     engine = create_engine(options["engine"], jobs)

@@ -20,8 +20,9 @@ from cluster.external.targets import kind_of
 from cluster.server_file.arguments import is_address
 from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.model import ServerFile
-from cluster.server_file.passwords import mask_credentials, mask_sentence, mask_source_code
+from cluster.server_file.passwords import list_spellings, mask_credentials, mask_sentence, mask_source_code
 from cluster.server_file.placeholders import expand_constants
+from cluster.server_file.tokens import find_tokens, name_strings
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.traffic import STDERR_CHARS_MAX
@@ -58,8 +59,10 @@ def read_server_file(file: ServerFile | None) -> dict[str, str]:
     """Return the masked texts of a server file and its adapters, by heading."""
     if file is None or not os.path.isfile(file.path):  # the servers may be addresses
         return {}
-    secrets = kind_of(file).list_secrets()
-    text = mask_credentials(Path(file.path).read_text("utf-8", "replace"), secrets)
+    text = Path(file.path).read_text("utf-8", "replace")
+    # A default that --param has replaced is no token of this run.
+    secrets = list_spellings([*kind_of(file).list_secrets(), *find_tokens(name_strings(text))])
+    text = mask_credentials(text, secrets)
     if file.is_application:
         text = mask_output(text)
     sources = {f"Server file: {os.path.basename(file.path)}": text}

@@ -3,6 +3,9 @@
 Only a change to a *program* file or a parameter can count as a fix. Any file that may differ merely because the machine
 does, such as a library, an interpreter or a shell tool, is a *system* file. A change from one shipped version of a
 file to another is no fix either, even in a copy.
+
+A repro stores no secret. Another password is no fix, but another token can be, as with `idempotency_key`. So a
+parameter with a token also has a checksum.
 """
 
 from __future__ import annotations
@@ -54,6 +57,8 @@ _FIRST_SHIPPED = (
     "764fbe8fdb0abc1763da8b3815d240b0",  # socket_raft_adapter.py
 )
 
+_CHECKSUM_BYTES = 2  # enough to notice a change, and too few to single out a token
+
 # The hashes of the files with each base name. Without directories, they can be compared between machines.
 Hashes = dict[str, list[str]]
 
@@ -66,6 +71,7 @@ class Dependencies(msgspec.Struct, frozen=True):
     system: Hashes
     machine: dict[str, str]
     shipped: tuple[str, ...] = ()  # the hashes of faultline's examples at that time
+    checksums: dict[str, str] = {}  # of the `params` in which a token is masked
 
 
 def _hash_file(path: str) -> str:
@@ -91,10 +97,31 @@ def are_shipped(stored: Dependencies | None, hashes: Iterable[str]) -> bool:
 
 def list_params(file: ServerFile) -> dict[str, str]:
     """Return the value of every parameter, with its secrets masked."""
-    secrets = Servers(file).list_secrets()
+    return _mask_params(file, Servers(file).list_secrets())
+
+
+def _mask_params(file: ServerFile, secrets: tuple[str, ...]) -> dict[str, str]:
     params = (name for name in file.constants if name.startswith("param."))
     values = {name.removeprefix("param."): _to_stored_text(file.constants[name], secrets) for name in params}
     return {name: MASK if value and name.lower().endswith("password") else value for name, value in values.items()}
+
+
+def _list_checksums(file: ServerFile) -> dict[str, str]:
+    masked = list_params(file)
+    values = _mask_params(file, Servers(file).list_other_secrets()).items()
+    return {name: _compute_checksum(value) for name, value in values if value != masked[name] and MASK not in value}
+
+
+def _compute_checksum(value: str) -> str:
+    return hashlib.blake2b(value.encode(errors="replace"), digest_size=_CHECKSUM_BYTES).hexdigest()
+
+
+def has_param(file: ServerFile, name: str, value: str, stored: Dependencies | None) -> bool:
+    """Return whether a parameter of the file has the `value` that a repro stores, as far as that can be told."""
+    with_tokens = _mask_params(file, Servers(file).list_other_secrets())[name]
+    if stored and name in stored.checksums:
+        return _compute_checksum(with_tokens) == stored.checksums[name]
+    return value in (list_params(file)[name], with_tokens)  # an older repro has its tokens
 
 
 def _to_stored_text(text: str, secrets: tuple[str, ...]) -> str:
@@ -112,7 +139,7 @@ def collect_dependencies(file: ServerFile, imports: Iterable[str]) -> Dependenci
         path = shutil.which(executable, path=build_search_path(server, file.constants))
         places[f"the path of {server.group}'s executable"] = resolve_folder(path) if path else ""
     machine = describe_machine() | {name: _to_stored_text(path, secrets) for name, path in places.items()}
-    found = Dependencies(list_params(file), {}, {}, machine, _hash_examples())
+    found = Dependencies(list_params(file), {}, {}, machine, _hash_examples(), _list_checksums(file))
     named = _find_named_files(file)
     folder = os.path.realpath(os.path.dirname(file.path))
     # Python reads bytecode in place of its source, and bytecode contains the source's modification time.
@@ -141,10 +168,19 @@ def _find_named_files(file: ServerFile) -> dict[str, str]:
 
 
 def list_program_changes(stored: Dependencies, current: Dependencies) -> list[str]:
-    values = ((name, stored.params.get(name, value), value) for name, value in current.params.items())
-    params = [f"--param {name}" for name, before, after in values if before != after and MASK not in before + after]
+    params = [f"--param {name}" for name in current.params if _has_param_changed(stored, current, name)]
     updated = _list_updated_files(stored, current)
     return params + [name for name in _list_changed_files(stored.programs, current.programs) if name not in updated]
+
+
+def _has_param_changed(stored: Dependencies, current: Dependencies, name: str) -> bool:
+    runs = (stored, current)
+    if name not in stored.params or any(MASK in run.params[name] and name not in run.checksums for run in runs):
+        return False
+    if not any(name in run.checksums for run in runs):
+        return stored.params[name] != current.params[name]
+    before, after = (run.checksums.get(name) or _compute_checksum(run.params[name]) for run in runs)
+    return before != after
 
 
 def _list_updated_files(stored: Dependencies, current: Dependencies) -> list[str]:

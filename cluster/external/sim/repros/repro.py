@@ -29,6 +29,7 @@ from cluster.external.sim.repros.dependencies import (
     Dependencies,
     are_shipped,
     collect_dependencies,
+    has_param,
     list_params,
     list_program_changes,
     list_system_changes,
@@ -44,6 +45,8 @@ from cluster.external.sim.setup import ProgramSetup, check_setup
 from cluster.external.targets import kind_of
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.server_file.model import Server, ServerFile
+from cluster.server_file.passwords import MASK, list_spellings, mask_passwords
+from cluster.server_file.tokens import find_tokens
 from cluster.sim.repro_format import RECORDING_BYTES_MAX, is_program_repro
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import Event, LabOpened
@@ -219,14 +222,27 @@ def check_servers(repro: ProgramRepro, program: Program) -> None:
     if repro.finding.check in {each.name for each in outline.checks} - {each.name for each in file.checks}:
         raise UsageError(f"{file.path} lacks [check.{repro.finding.check}], which is the check that this repro failed")
     given = {word.partition("=")[0] for word in program.identity.options}
-    defaults = {name: value for name, value in list_params(file).items() if name not in given}
+    omitted = list_params(file).keys() - given
     for word in repro.program.options:
         name, _, value = word.partition("=")
-        if defaults.get(name, value) != value:
+        if name in omitted and not has_param(file, name, value, repro.dependencies):
+            options = shlex.join(_mask_options(repro, program))
+            unmask = f" with the real value for {MASK}" if MASK in options else ""
             raise UsageError(
-                f"the failure was found with {shlex.join(repro.program.options)}, which a repro never applies by "
-                f"itself; add that to this command, or give {name} another value to test a fix"
+                f"the failure was found with {options}, which a repro never applies by itself; "
+                f"add that to this command{unmask}, or give {name} another value to test a fix"
             )
+
+
+def _mask_options(repro: ProgramRepro, program: Program) -> tuple[str, ...]:
+    """Return the stored options without the tokens that an older repro has."""
+    options = repro.program.options
+    if repro.setup.masks_tokens or repro.setup.options.servers is None:
+        return options
+    params = (word.partition("=") for word in options)
+    stored = find_tokens((name, value) for name, _, value in params)
+    tokens = list_spellings([*stored, *program.launcher.kind.list_tokens()])
+    return tuple(mask_passwords(word, tokens) for word in options)
 
 
 def _can_replay(server: Server, stored: Server) -> bool:
@@ -236,7 +252,7 @@ def _can_replay(server: Server, stored: Server) -> bool:
 
 def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> None:
     """Raise `UsageError` if a replay could not run the check that the repro failed, or has a broken option."""
-    options = repro.program.options
+    options = _mask_options(repro, program)
     check = repro.finding.check
     # In a shrunk run, an expression of the sweep may have nothing to read.
     if outcome.unusable_code and options != program.identity.options:

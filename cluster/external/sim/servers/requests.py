@@ -138,7 +138,7 @@ class RequestStriker:
             engine.tally,
             is_recording=report is not None,
             keeps_values=file.keeps_request_values,
-            passwords=self._kind.list_secrets(),
+            passwords=self._kind.list_secrets() if setup.masks_tokens else self._kind.list_other_secrets(),
         )
         if file.is_application:
             engine.network.on_connect = self._count_responses

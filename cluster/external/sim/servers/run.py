@@ -41,7 +41,7 @@ from cluster.external.sim.servers.strikes import ServerStriker
 from cluster.external.sim.servers.triggers import MilestoneStriker
 from cluster.external.sim.servers.wires import PacketLog
 from cluster.external.sim.setup import parse_lines
-from cluster.external.targets import NO_ROLE_PROBE
+from cluster.external.targets import NO_ROLE_PROBE, kind_of
 from cluster.server_file.model import ServerFile
 from cluster.telemetry import traffic
 from cluster.telemetry.events import Event, FaultBegan
@@ -104,8 +104,12 @@ class ServerRun(Run):
         self._roles = StatedRoles(engine.states.tracker)
         find_current_leader = partial(find_leader, self._events, self._roles)
 
-        is_repro_13 = not setup.options.has_refined_recovery
-        aims = Aims(engine.tally, is_old_repro=not setup.follows_requests, is_repro_13=is_repro_13)
+        aims = Aims(
+            engine.tally,
+            is_old_repro=not setup.follows_requests,
+            is_repro_13=not setup.options.has_refined_recovery,
+            secrets=kind_of(file).list_tokens() if setup.masks_tokens else (),
+        )
         create_striker = partial(ServerStriker, find_leader=find_current_leader)
         self._commands = CommandRunner(
             setup, engine, self._nodes, self._checkers, self._events, self.clock, create_striker, aims

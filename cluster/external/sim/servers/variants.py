@@ -19,7 +19,7 @@ from cluster.server_file.config import NO_WORKLOAD
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.loading import require_programs
 from cluster.server_file.model import ServerFile
-from cluster.server_file.placeholders import list_passwords
+from cluster.server_file.placeholders import list_passwords, list_tokens
 
 
 def read_exploration(file: ServerFile, *, varies_workload: bool, varies_servers: bool) -> Exploration:
@@ -32,7 +32,7 @@ def read_exploration(file: ServerFile, *, varies_workload: bool, varies_servers:
         for value in dict.fromkeys(values):
             variant = _reload(file, file.workload, {name: value})
             require_programs(variant)
-            if list_passwords(variant) != list_passwords(file):
+            if _list_passwords(variant) != _list_passwords(file):
                 reason = "it changes a password, which reports would show; set it with --param instead"
                 raise ServerFileError(file.path, f"explore.param.{name}", reason)
             if outline_servers(variant) != outline_servers(file):
@@ -50,6 +50,11 @@ def read_exploration(file: ServerFile, *, varies_workload: bool, varies_servers:
         member_actions=tuple(name for name, each in file.actions.items() if each.effect in ("retire", "rejoin")),
         milestones=tuple(file.explore.milestones),
     )
+
+
+def _list_passwords(file: ServerFile) -> set[str]:
+    """A value that the file lists as a choice is hardly a secret, even if it is named like a token."""
+    return set(list_passwords(file)) - set(list_tokens(file))
 
 
 def apply_params(launcher: Launcher, setup: ProgramSetup) -> Launcher:

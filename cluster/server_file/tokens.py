@@ -1,0 +1,62 @@
+"""Finds a server file's *tokens*: the values that it names like secrets, such as that of `API_TOKEN` or `--secret-key`.
+
+A token is masked wherever it occurs, as a password is. But its name is only a hint, and many such names belong to a
+setting, as in `idempotency_key = "true"` or `QUEUE_KEY = "jobs:pending"`. Masking those values would garble every
+request and log line that has them, so a value that reads like a setting is no token.
+"""
+
+# allow-file(prose): finds secrets in the commands of other programs
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
+
+from cluster.server_file.passwords import is_secret_variable, list_url_passwords
+
+NamedValue = tuple[str, str]
+
+# The limits are those of "disabled" and of a count or a timeout. A longer word or number hardly occurs by chance.
+_WORD_OR_NUMBER = re.compile(r"[A-Za-z][a-z]{0,7}|[A-Z]{1,8}|-?\d{1,9}(?:\.\d{1,9})?")
+_FILE = re.compile(r"[\w./~-]+\.(?:pem|key|crt|pub|p12|jks|json|txt|conf|py|js|sh)")
+# Most keys are those of a store or a table, as `order_id` and `jobs:v2` are. A generated key has digits or capitals.
+_WORDS = re.compile(r"/?[a-z]{1,12}\d?(?:[-_.:/ ](?:[a-z]{1,12}\d?|\d{1,3}))*")
+_CREDENTIAL_KEY = re.compile(r"(?i)api|secret|access|private|sign|crypt|master|licen[cs]e|auth|app")
+# Only an option's value can have spaces. `API_TOKEN=x ./start` is a shell's script.
+_ASSIGNMENT = re.compile(r"(?P<name>(?P<dash>-)?[\w.-]+)=(?P<value>(?(dash).*|\S*))")
+_OPTION = re.compile(r"--?(?!no-)[A-Za-z][\w.-]*")  # `psql --no-password shop_test` has no value
+_TOML_STRING = re.compile(r"""(?<![\w-])(?P<name>[\w-]++)["']? *= *(?P<quote>["'])(?P<value>[^"'{\n]+)(?P=quote)""")
+
+
+def find_tokens(named_values: Iterable[NamedValue]) -> Iterator[str]:
+    """Yield the values that are tokens by their names, and the passwords of the URLs in any of them."""
+    for name, value in named_values:
+        if _is_token(name.replace("-", "_"), value):
+            yield value
+        yield from (password for password in list_url_passwords(value) if _is_token("password", password))
+
+
+def _is_token(name: str, value: str) -> bool:
+    name = re.sub("password$", "passwd", name.lower())
+    if not is_secret_variable(name, value) or _WORD_OR_NUMBER.fullmatch(value) or _FILE.fullmatch(value):
+        return False
+    is_plain_key = name.endswith("key") and not _CREDENTIAL_KEY.search(name)
+    is_method = name.endswith("auth") and not re.search("[: ]", value)  # `scram-sha-256`, unlike `user:password`
+    return not ((is_plain_key or is_method) and _WORDS.fullmatch(value))
+
+
+def name_arguments(command: Sequence[str]) -> Iterator[NamedValue]:
+    """Yield each argument with its name, as in `--name=VALUE`, `--name VALUE` or `NAME=VALUE`, or else with ""."""
+    for previous, word in pairwise(command):
+        if _OPTION.fullmatch(previous) and not word.startswith("-"):
+            yield previous, word
+        if assignment := _ASSIGNMENT.fullmatch(word):
+            yield assignment["name"], assignment["value"]
+        else:
+            yield "", word
+
+
+def name_strings(toml: str) -> Iterator[NamedValue]:
+    """Yield the literal strings in the text of a server file with their keys, even those that no run uses."""
+    return ((found["name"], found["value"]) for found in _TOML_STRING.finditer(toml))
