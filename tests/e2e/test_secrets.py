@@ -168,11 +168,11 @@ def test_repro_has_no_host_variable_and_still_names_its_crash(runtime, token_fil
 
 
 @pytest.mark.processes
-def test_real_time_run_masks_only_the_secret_variable_and_only_in_the_servers_output(runtime, token_file):
+def test_real_time_run_masks_only_the_secret_variable(runtime, token_file):
     run = ("-w", "none", "--for=3s", "--headless", "--record=out/run.flt", "--json")
     find_violation(runtime, "own", token_file, *run)
     for name in ("printed.txt", "run.flt", "db.log"):
         text = next(Path("out").rglob(name)).read_bytes()
         assert b"Jyv-north refused ***" in text
         assert b"refused Zqx" not in text
-    assert b"server.py Zqx-Wvk" in Path("out/run.flt").read_bytes()
+    assert b"Zqx-Wvk" not in Path("out/run.flt").read_bytes()

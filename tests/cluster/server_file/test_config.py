@@ -342,9 +342,9 @@ def test_password_comes_from_the_url_or_its_key(lines, password, user):
     ],
 )
 def test_host_variable_is_masked_only_if_named_like_a_secret(key, variable, value, is_masked):
-    text = f'{DB}env.{key} = "{{env.{variable}}}"\nenv.CLUSTER_TOKEN = "cluster-1"'
+    text = f'{DB}env.{key} = "{{env.{variable}}}"\nenv.CLUSTER_TOKEN = "{{run_id}}"'
     (server,) = expand(parse_server_file(text, "lab.toml", WORKLOADS, host={f"env.{variable}": value}))
-    assert (server.masked, server.passwords) == ((value,) if is_masked else (), ())
+    assert server.masked == server.passwords == ((value,) if is_masked else ())
 
 
 @pytest.mark.parametrize(

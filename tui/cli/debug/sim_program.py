@@ -20,7 +20,13 @@ from cluster.external.programs.options import parse_clients, parse_nodes
 from cluster.external.sim.driver import record_into
 from cluster.external.sim.explore.choices import Exploration
 from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
-from cluster.external.sim.repros.repro import Program, ProgramRepro, check_servers, decode_program_repro
+from cluster.external.sim.repros.repro import (
+    Program,
+    ProgramRepro,
+    check_servers,
+    decode_program_repro,
+    list_stored_tokens,
+)
 from cluster.external.sim.run.state_options import parse_state_options
 from cluster.external.sim.search.known import load_known_failures
 from cluster.external.sim.search.recheck import recheck
@@ -33,6 +39,7 @@ from cluster.external.sim.setup import parse_commands
 from cluster.external.targets import kind_of
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.model import ServerFile
+from cluster.server_file.passwords import mask_passwords
 from cluster.sim.repro_format import REPRO_BYTES_MAX
 from cluster.sweep.engines import Engine
 from cluster.telemetry.events import Event
@@ -103,11 +110,14 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
         reason = report.name_servers(report.verdict.reason)
         print_error(reason.partition("\n")[0] if shows_stack else reason, code)
     if options["as_json"]:
-        print(json.dumps(report.document() | ({"log_dir": options["log_dir"]} if file else {}), ensure_ascii=False))
+        text = json.dumps(report.document() | ({"log_dir": options["log_dir"]} if file else {}), ensure_ascii=False)
     elif is_brief:
-        print(format_brief_report(report, options["program"], options["log_dir"]))
+        text = format_brief_report(report, options["program"], options["log_dir"])
     else:
-        print(format_program_report(report, options["program"], options["log_dir"]))
+        text = format_program_report(report, options["program"], options["log_dir"])
+    if repro:
+        text = type(text)(mask_passwords(text, list_stored_tokens(repro, program)))  # a `TerminalText` keeps its colors
+    print(text)
     return code
 
 

@@ -235,14 +235,15 @@ def check_servers(repro: ProgramRepro, program: Program) -> None:
 
 
 def _mask_options(repro: ProgramRepro, program: Program) -> tuple[str, ...]:
-    """Return the stored options without the tokens that an older repro has."""
-    options = repro.program.options
-    if repro.setup.masks_tokens or repro.setup.options.servers is None:
-        return options
-    params = (word.partition("=") for word in options)
-    stored = find_tokens((name, value) for name, _, value in params)
-    tokens = list_spellings([*stored, *program.launcher.kind.list_tokens()])
-    return tuple(mask_passwords(word, tokens) for word in options)
+    tokens = list_stored_tokens(repro, program)
+    return tuple(mask_passwords(word, tokens) for word in repro.program.options)
+
+
+def list_stored_tokens(repro: ProgramRepro, program: Program) -> tuple[str, ...]:
+    """Return the tokens that an older repro can contain. A report that quotes it must mask them."""
+    if repro.setup.masks_tokens or repro.dependencies is None:
+        return ()
+    return list_spellings([*find_tokens(repro.dependencies.params.items()), *program.launcher.kind.list_tokens()])
 
 
 def _can_replay(server: Server, stored: Server) -> bool:

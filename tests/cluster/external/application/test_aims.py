@@ -6,6 +6,7 @@ from hypothesis import strategies as st
 
 from cluster.commands import model
 from cluster.commands.script import ScriptLine, parse_script_lines
+from cluster.external.application.aims import Aims
 from cluster.external.application.patterns import Pattern, Write
 from cluster.server_file.model import Server
 from cluster.telemetry.servers import build_server_dialect
@@ -60,6 +61,14 @@ def test_operation_counts_only_for_a_pattern_that_means_it(pattern, matches):
 def test_commit_is_a_whole_word_in_a_repro_of_format_13():
     writes = [Write.build([shape]) for shape in ("POST /commits", "POST /commit")]
     assert [Pattern("commit").matches_in_repro_13(write) for write in writes] == [False, True]
+
+
+def test_pattern_that_spells_out_a_secret_matches_the_masked_shape():
+    stage = Stage()
+    stage.aims = Aims(stage.tally, secrets=["botHeron"])
+    aim = stage.arm("pause", "POST /botHeron/send")
+    assert stage.aims.find(aim.targets[0], Write.build(["POST /***/send"])) == aim
+    assert stage.aims.find(aim.targets[0], Write.build(["POST /***/read"])) is None
 
 
 def test_long_paths_have_labels_of_their_own():

@@ -38,6 +38,32 @@ def test_changed_file_belongs_to_the_program_or_to_the_system(tmp_path, monkeypa
     assert "null" not in runs[0].system
 
 
+def describe_run(monkeypatch, **params):
+    monkeypatch.setattr(dependencies, "describe_machine", dict)
+    server = Server(node="n1", name="db", group="db", command=("db",))
+    constants = {f"param.{name}": value for name, value in params.items()}
+    file = ServerFile(path="db.toml", servers=(server,), constants=constants)
+    return file, dependencies.collect_dependencies(file, ())
+
+
+@pytest.mark.parametrize("is_released", [False, True])
+@pytest.mark.parametrize("before", ["heron42", "none"])
+@pytest.mark.parametrize("after", ["heron42", "egret42", "none"])
+def test_token_is_compared_although_it_is_not_stored(monkeypatch, is_released, before, after):
+    _, stored = describe_run(monkeypatch, api_token=before)
+    assert "heron" not in repr(stored)
+    if is_released:
+        stored = dependencies.Dependencies({"api_token": before}, {}, {}, {})
+    file, current = describe_run(monkeypatch, api_token=after)
+    assert dependencies.list_program_changes(stored, current) == ["--param api_token"] * (before != after)
+    assert dependencies.has_param(file, "api_token", stored.params["api_token"], stored) == (before == after)
+
+
+def test_password_has_no_checksum(monkeypatch):
+    _, stored = describe_run(monkeypatch, db_password="heron42")
+    assert (stored.params, stored.checksums) == ({"db_password": "***"}, {})
+
+
 @pytest.mark.parametrize(
     ("before", "after", "is_fix"), [("old", "new", False), ("old", "edited", True), ("edited", "new", True)]
 )

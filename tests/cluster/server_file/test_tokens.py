@@ -1,0 +1,68 @@
+"""Which values of a server file are masked because of their names. All of them are made up."""
+
+import pytest
+
+from cluster.external.workloads import WORKLOADS
+from cluster.server_file.config import parse_server_file
+from cluster.server_file.placeholders import list_tokens
+from cluster.server_file.tokens import find_tokens, name_strings
+
+DB = '[server.db]\nports = ["client"]\n'
+PLAIN = DB + 'command = ["db"]\n'
+
+
+def read_tokens(text, **params):
+    return set(list_tokens(parse_server_file(text, "lab.toml", WORKLOADS, params, host={"dir": "/srv/Shop77"})))
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "is_token"),
+    [
+        ("STRIPE_SECRET_KEY", "sk_test_heron", True),
+        ("STRIPE_KEY", "sk_test_heron42", True),
+        ("SIGNING_KEY", "my-signing-key", True),
+        ("SECRET", "supersecret", True),
+        ("api_token", "hErOn", True),
+        ("api_token", "4242424242", True),
+        ("BASIC_AUTH", "admin:heron", True),
+        ("idempotency_key", "true", False),
+        ("idempotency_key", "order_id", False),
+        ("api_token", "Disabled", False),
+        ("fencing_token", "1000000", False),
+        ("QUEUE_KEY", "jobs:v2:pending", False),
+        ("PG_AUTH", "scram-sha-256", False),
+        ("PRIVATE_KEY", "/etc/ssl/shop.pem", False),
+        ("TOKEN_URL", "heron-4242", False),
+    ],
+)
+def test_value_is_a_token_unless_it_reads_like_a_setting(name, value, is_token):
+    expected = {value} if is_token else set()
+    assert read_tokens(f'{PLAIN}env.{name} = "{value}"') == expected
+    assert read_tokens(f'param.{name} = "{value}"\n{PLAIN}') == expected
+    assert read_tokens(f'param.{name} = ""\n{PLAIN}', **{name: value}) == expected
+    assert read_tokens(f'param.x = ""\n{PLAIN}env.{name} = "{{param.x}}"', x=value) == expected
+    option = "--" + name.lower().replace("_", "-")
+    for words in (f'"{option}={value}"', f'"{option}", "{value}"', f'"{name}={value}"'):
+        assert read_tokens(f'{DB}command = ["env", {words}]') == expected
+
+
+@pytest.mark.parametrize(
+    ("text", "tokens"),
+    [
+        (PLAIN + 'env.DB_URL = "postgres://shop:heron42@127.0.0.1:{client}/shop"', {"heron42"}),
+        (PLAIN + 'env.DB_URL = "postgres://shop:postgres@127.0.0.1:{client}/shop"', set()),
+        (PLAIN + '[check.paid]\ncommand = ["audit", "--password=heron42"]', {"heron42"}),
+        (PLAIN + 'count = 2\nenv.SECRET = "heron4{index}"', {"heron41", "heron42"}),
+        ('param.x = "heron42"\n' + PLAIN + 'env.AUTH = "Bearer {param.x}"', {"heron42", "Bearer heron42"}),
+        (DB + 'command = ["db", "--cluster-token=Shop{run_id}", "--key={dir}/k", "--auth", "{client}"]', set()),
+        (DB + 'command = ["psql", "--no-password", "shop_test42"]', set()),
+        (DB + 'command = ["sh", "-c", "API_TOKEN=$1 ./start"]', set()),
+    ],
+)
+def test_token_is_found_in_a_longer_value_but_never_in_an_address_or_a_script(text, tokens):
+    assert read_tokens(text) == tokens
+
+
+def test_default_in_the_text_of_a_file_is_a_token():
+    text = '[param]\napi_token = \'heron42\'\nsite = "north42"\n[server.a]\nenv.A_TOKEN = "{param.api_token}"'
+    assert list(find_tokens(name_strings(text))) == ["heron42"]
