@@ -7,6 +7,8 @@
 5. `comparison` finds how a failed cell differs from the baseline, and `story` explains the failure by that.
 6. `table` groups the failures, and gives the verdict. `sweep` takes all these steps.
 
+`exit_log` and `unseen` explain a baseline that has failed by an exit, or whose requests avoid the proxies.
+
 Invariants:
 - A cell passes only if its fault has struck, and the application has worked afterwards.
 - A table passes only if all of its cells have passed, and every request that it was asked to try has a row.

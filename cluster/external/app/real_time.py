@@ -14,6 +14,8 @@ from cluster.causes.own.diagnosis import Diagnosis, LateResult
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.external.app.runs import Fault, Run
+from cluster.external.app.unseen import DirectPort, list_unseen_routes
+from cluster.external.servers.bypasses import sample_sockets
 from cluster.processes.cleaner import temporary_directory
 from cluster.server_file.model import ServerFile
 from cluster.session.driver import LabDriver
@@ -41,12 +43,16 @@ class RealTimeRunner(msgspec.Struct, frozen=True):
         return self.spec.user_nodes.servers
 
     def run_baseline(self, work_us: Micros) -> Run:
-        return _run(self.spec, work_us, None)
+        connected: list[DirectPort] = []
+        run = _run(self.spec, work_us, None, connected)
+        work = run.records.result.work
+        run.unseen = list_unseen_routes(self.file, connected, work.kinds if work else ())
+        return run
 
     def run_cell(self, fault: Fault) -> Run:
         assert self.spec.user_nodes is not None
         options = replace(fault.apply(self.spec.user_nodes), opening_fault=fault.command if fault.after else "")
-        return _run(replace(self.spec, user_nodes=options), fault.tail_us, fault)
+        return _run(replace(self.spec, user_nodes=options), fault.tail_us, fault, [])
 
     def continue_run(self, run: Run, check: str) -> LateResult | None:
         return None  # it could take an hour
@@ -55,10 +61,11 @@ class RealTimeRunner(msgspec.Struct, frozen=True):
         return ".flt", run.recording
 
 
-def _run(spec: LabSpec, calm_us: Micros, fault: Fault | None) -> Run:
+def _run(spec: LabSpec, calm_us: Micros, fault: Fault | None, connected: list[DirectPort]) -> Run:
+    """Without a fault, add the connections that avoid the proxies to `connected`."""
     with temporary_directory("faultline-app-") as directory:
         path = Path(directory, "run.flt")
-        verdict = asyncio.run(_drive(replace(spec, record=str(path)), calm_us, fault))
+        verdict = asyncio.run(_drive(replace(spec, record=str(path)), calm_us, fault, connected))
         if verdict.code is ExitCode.USAGE:
             raise UsageError(verdict.reason)
         if verdict.kind is Verdict.ERROR:
@@ -73,7 +80,7 @@ def _run(spec: LabSpec, calm_us: Micros, fault: Fault | None) -> Run:
         return run
 
 
-async def _drive(spec: LabSpec, calm_us: Micros, fault: Fault | None) -> RunVerdict:
+async def _drive(spec: LabSpec, calm_us: Micros, fault: Fault | None, connected: list[DirectPort]) -> RunVerdict:
     session = await LiveSession.open(spec)
     driver = _CellDriver(session)
     async with asyncio.TaskGroup() as tasks:
@@ -88,6 +95,7 @@ async def _drive(spec: LabSpec, calm_us: Micros, fault: Fault | None) -> RunVerd
             await session.close(end=True)
         await asyncio.wait({receiver}, timeout=_STOP_TIMEOUT_S)
         receiver.cancel()
+    connected += driver.connected
     return driver.derive_verdict()
 
 
@@ -95,6 +103,7 @@ class _CellDriver(LabDriver):
     def __init__(self, session: LiveSession) -> None:
         super().__init__(session)
         self._has_fault_ended = False
+        self.connected: list[DirectPort] = []
 
     @property
     def _phase(self) -> str:
@@ -115,7 +124,18 @@ class _CellDriver(LabDriver):
         if fault:
             await self._await_fault(fault)
         await asyncio.sleep(calm_us / SECOND)
+        if fault is None:
+            await self._sample_connections()
         await self.session.submit("finish")
+
+    async def _sample_connections(self) -> None:
+        view = self.reporter.view
+        groups = {view.nodes[server.node].pid: server.node for server in view.servers}
+        groups.pop(0, None)  # a program that is not running
+        names = {(server.node, port.port): port.name for server in view.servers for port in server.ports}
+        sockets = await asyncio.to_thread(sample_sockets, groups)
+        for caller, target, number in sockets.direct:
+            self.connected.append(DirectPort(caller, target, names.get((target, number), "")))
 
     async def _await_fault(self, fault: Fault) -> None:
         if not fault.after:

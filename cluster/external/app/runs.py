@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from cluster.causes.own.diagnosis import Diagnosis, LateResult
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.types import SECOND, Micros, NodeId
+from cluster.external.app.unseen import UnseenRoute
 from cluster.external.sim.run.outcome import ProgramOutcome
 from cluster.server_file.model import ServerFile
 from cluster.telemetry.activity import Baseline
@@ -66,6 +67,7 @@ class Run(msgspec.Struct, kw_only=True, dict=True):
 
     Attributes:
         reason: Why its verdict is neither a pass nor a violation, or "".
+        unseen: The routes that avoid the proxies, if it is a baseline in real time.
     """
 
     items: Sequence[Event | HistoryLine]
@@ -73,6 +75,7 @@ class Run(msgspec.Struct, kw_only=True, dict=True):
     reason: str
     outcome: ProgramOutcome | None = None
     recording: bytes = b""
+    unseen: tuple[UnseenRoute, ...] = ()
 
     @cached_property
     def records(self) -> StoryRecords:

@@ -14,6 +14,7 @@ from cluster.causes.own.diagnosis import Cause, Diagnosis
 from cluster.causes.own.failure_story.builder import build_failure_story
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
+from cluster.external.app.exit_log import read_exit_log
 from cluster.external.app.plan import Cell, build_plan
 from cluster.external.app.results import Trial, try_cell
 from cluster.external.app.runs import Fault, Run, Runner
@@ -105,8 +106,11 @@ class TableSweep:
         baseline = self._runner.run_baseline(self._options.work_us)
         self._baseline_s = time.monotonic() - began_s
         table.remarks += baseline.records.result.notes
-        table.remarks += [warning.text for warning in baseline.records.result.warnings]
+        table.unseen = baseline.unseen
         table.stop = self._judge_baseline(baseline)
+        # The warning about that exit would repeat the story, and in real time name a log that has been deleted.
+        exited = table.exit_log.program.node if table.exit_log else None
+        table.remarks += [warning.text for warning in baseline.records.result.warnings if warning.node != exited]
         if table.stop:
             return None
         table.plan = build_plan(table.file, baseline, self._options.pause_us, self._options.only)
@@ -119,6 +123,11 @@ class TableSweep:
         if story := build_failure_story(baseline.records):
             lines = tuple(Line("same", line.text) for line in story.lines)
             self.table.baseline_story = CellStory(story.headline, lines, story.advice)
+            log = self.table.exit_log = read_exit_log(self.table.file, baseline, story.check)
+            if log and log.program.is_suite:
+                headline = f"Without any fault, the suite `{log.program.name}` fails."
+                self.table.baseline_story = CellStory(headline, lines, story.advice)
+                return RunVerdict(Verdict.VIOLATION, "the suite fails without any fault; fix that first")
             check = display_check(story.check)
             return RunVerdict(Verdict.VIOLATION, f"the check `{check}` fails without any fault; fix that first")
         if baseline.verdict is not Verdict.PASS:

@@ -6,9 +6,11 @@ from dataclasses import dataclass, field
 from string import ascii_lowercase
 
 from cluster.core.types import Micros
+from cluster.external.app.exit_log import ExitLog
 from cluster.external.app.plan import Cell, Plan
 from cluster.external.app.results import CellResult
 from cluster.external.app.story import CellStory
+from cluster.external.app.unseen import UnseenRoute
 from cluster.server_file.model import ServerFile
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count
@@ -42,6 +44,8 @@ class Table:
     Attributes:
         stop: The verdict of a table that ended before its cells, or before all of them had run.
         baseline_story: Why the baseline has failed a check, if it has.
+        exit_log: The output of the program whose exit is that failure. It is saved as `exit_log_path`.
+        unseen: See `Run`. They do not change the verdict, since a route may have no traffic.
         remarks: The notes and warnings of the baseline, and those about the table itself.
         silences: The workers that stopped in the middle of the baseline, and for how long each was silent.
     """
@@ -53,6 +57,9 @@ class Table:
     failures: list[Failure] = field(default_factory=list)
     stop: RunVerdict | None = None
     baseline_story: CellStory | None = None
+    exit_log: ExitLog | None = None
+    exit_log_path: str = ""
+    unseen: tuple[UnseenRoute, ...] = ()
     remarks: list[str] = field(default_factory=list)
     silences: list[tuple[str, Micros]] = field(default_factory=list)
 

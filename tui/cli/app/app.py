@@ -24,7 +24,7 @@ from cluster.external.sim.servers.files import load_simulated_servers
 from cluster.external.targets import kind_of
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.loading import is_server_file
-from cluster.server_file.passwords import mask_passwords
+from cluster.server_file.passwords import MASK, mask_passwords
 from cluster.telemetry.specs import SEED_MAX
 from cluster.telemetry.verdict import ExitCode
 from tui.cli.app.commands import Commands
@@ -103,7 +103,7 @@ class _AppCommand(click.Command):
     type=click.Path(file_okay=False),
     default=".",
     show_default=True,
-    help="Directory for the repros and the pages.",
+    help="Directory for the repros, pages and logs.",
 )
 @click.option(
     "--page",
@@ -124,6 +124,8 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     ctx.with_resource(interrupt_on_termination())
     table_options = _parse_table_options(options)
     params = dict(map(parse_param, options["param"]))
+    for name in (name for name, value in params.items() if MASK in value):  # copied from a suggested command
+        print_error(f"--param {name}: if {MASK} stands for a secret, replace it with the real value", GOOD)
     if not is_server_file(path):
         raise UsageError(f"{path} is not a server file (FILE.toml); for an example, run `faultline examples app`")
     file = load_servers(path, NO_WORKLOAD, params)
@@ -141,7 +143,9 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
         sweep = TableSweep(runner, table_options, engine, files.save_failure, progress.update)
         with progress.display.refresh(progress.describe):
             table = sweep.run()
+    files.save_exit_log(table)
     page = files.save_table(table) if table.results or options["page"] else ""
+    files.print_errors()
     verdict = table.derive_verdict()
     # In a terminal, this line would only repeat the verdict.
     if verdict.code is not ExitCode.PASS and (options["as_json"] or not sys.stdout.isatty()):

@@ -6,6 +6,7 @@ from cluster.external.app.plan import Cell
 from cluster.external.app.story import CellStory
 from cluster.external.app.table import Failure, Table
 from tui.cli.app import wording
+from tui.cli.app.unseen import explain_unseen
 
 
 def build_document(table: Table, page: str, *, is_real_time: bool) -> dict[str, object]:
@@ -20,9 +21,10 @@ def build_document(table: Table, page: str, *, is_real_time: bool) -> dict[str, 
         "requests": plan.request_count if plan else 0,
         "kinds": plan.kind_count if plan else 0,
         "baseline_failure": table.baseline_story and _document_story(table.baseline_story),
+        "baseline_log": table.exit_log_path,
         "cells": [_document_cell(table, cell) for cell in table.cells],
         "failures": [_document_failure(failure) for failure in table.failures],
-        "not_tried": wording.list_untried(table) if plan else [],
+        "not_tried": wording.list_untried(table) if plan else list(map(explain_unseen, table.unseen)),
         "notes": [*wording.list_silences(table), *table.remarks],
         "page": page,
     }

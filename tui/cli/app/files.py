@@ -1,4 +1,4 @@
-"""`TableFiles`: writes the repro and the page of each failure, and the page of the table. No error here ends it."""
+"""`TableFiles`: writes the repros, the pages and a failed baseline's log. No error here ends the table."""
 
 from __future__ import annotations
 
@@ -65,12 +65,19 @@ class TableFiles:
             self._names[failure] = f"{name}-{failure.letter}" if is_taken else name
         return self._names[failure]
 
+    def save_exit_log(self, table: Table) -> None:
+        if log := table.exit_log:
+            path = self._out / f"app-{self._stem}-{_to_file_name(log.program.name)}.log"
+            text = "".join(f"{line}\n" for line in log.lines)
+            table.exit_log_path = self._write(path, text.encode(errors="replace"))
+
     def save_table(self, table: Table) -> str:
         """Return the page's path, or "" if it was not written."""
-        path = self._write(self._page, render_table_page(table, self._commands, self._page).encode())
+        return self._write(self._page, render_table_page(table, self._commands, self._page).encode())
+
+    def print_errors(self) -> None:
         for error in dict.fromkeys(self._errors):
             print_error(error, GOOD)
-        return path
 
     def _write(self, path: Path, content: bytes) -> str:
         try:

@@ -15,6 +15,7 @@ from tui.browser.run_page.page import escape_text, render_document
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
 from tui.cli.app.grid import FAILED, PASSED, REMARK, UNKNOWN, WAITING, list_grid_rows, list_headings
+from tui.cli.app.unseen import describe_unseen
 
 _MARK_STYLES: Final = {PASSED: "leader", FAILED: "fail", UNKNOWN: "fault", WAITING: "faint"}
 _LINE_STYLES: Final = {"same": "", "fault": "fault", "added": "ok", "missing": "info"}
@@ -40,6 +41,10 @@ class _TablePage:
         yield f"<p><b>{self.escape(table.derive_verdict().reason)}</b></p>"
         if table.baseline_story:
             yield f"<h2>{self.escape(table.baseline_story.headline)}</h2>{self._render_story(table.baseline_story)}"
+        if table.exit_log:
+            excerpt = "\n".join(map(self.escape, table.exit_log.choose_excerpt()))
+            yield f"<pre>{excerpt}</pre>"
+        yield from (f"<p>{self.escape(describe_unseen(route))}</p>" for route in table.unseen)
         if table.plan:
             yield f"<p>{self.escape(wording.describe_baseline(table))}</p>"
             yield from self._render_grid()

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterator
 from typing import Final
 
+from cluster.external.app.exit_log import ExitLog
 from cluster.external.app.story import CellStory
 from cluster.external.app.table import Failure, Table
 from cluster.runtime.standard_streams import TerminalText
@@ -15,6 +16,7 @@ from cluster.text.wrapping import wrap_words
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
 from tui.cli.app.grid import FAILED, PASSED, REMARK, UNKNOWN, WAITING, format_grid
+from tui.cli.app.unseen import describe_unseen
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle
 from tui.cli.script_report import Row
@@ -23,6 +25,7 @@ _GRID_ROWS_MAX: Final = 14  # with the headings and the verdict, they fill 24 ro
 _PIPE_COLUMNS: Final = 120  # for the table alone, since each other row stays one line there
 _HEADLINES_MAX: Final = 5  # below a table that is still filling in
 _REASONS_MAX: Final = 4
+_QUOTE_LINES_MAX: Final = 2  # for each line of a log
 _CLOSING_ROWS: Final = 8  # the paths, the commands, the verdict and the prompt
 # The SGR parameters, by mark or by verdict.
 _COLORS: Final = {
@@ -66,6 +69,9 @@ def format_report(
 def _list_next_steps(table: Table, commands: Commands, page: str) -> Iterator[Row]:
     if page:
         yield "page", page
+    if table.exit_log and table.exit_log_path:
+        gap = "" if table.exit_log.is_complete else " (incomplete; the command below keeps every line)"
+        yield "log", table.exit_log_path + gap
     if table.baseline_story:
         yield "debug", commands.format_run_without_faults()
     for failure in table.failures[:1]:
@@ -95,8 +101,21 @@ class _Report:
         if story := table.baseline_story:
             yield from self._hang("VIOLATION  ", "VIOLATION", story.headline, "1")
             yield from self._list_story(story)
-        if not table.results:
-            return
+        if table.exit_log:
+            yield from self._list_excerpt(table.exit_log)
+        if table.results:
+            yield from self._list_summary()
+        for route in table.unseen:
+            yield from (self.paint(line, UNKNOWN) for line in self.wrap(describe_unseen(route)))
+
+    def _list_excerpt(self, log: ExitLog) -> Iterator[str]:
+        yield ""
+        yield from self._hang("    ", "", f"From the output of {log.program.name}:")
+        for line in log.choose_excerpt():
+            yield from self._hang("    | ", WAITING, line, lines_max=_QUOTE_LINES_MAX)
+
+    def _list_summary(self) -> Iterator[str]:
+        table = self._table
         verdict = table.derive_verdict()
         word = wording.name_verdict(verdict)
         kind = word if word in _COLORS else UNKNOWN

@@ -12,6 +12,7 @@ from cluster.external.app.table import Failure, Table
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.verdict import ExitCode, RunVerdict
 from cluster.text.phrases import format_count, join_words
+from tui.cli.app.unseen import explain_unseen
 
 MARKS: Final[dict[Mark, str]] = {"same": " ", "fault": "✖", "added": "+", "missing": "−"}
 MARKS_LEGEND: Final = "+ only with the fault, − only without it"
@@ -77,6 +78,7 @@ def list_omissions(table: Table) -> list[str]:
     """Say which of the baseline's requests have no cell."""
     assert table.plan is not None
     omissions = [f"{gap.route}: {gap.reason}" for gap in table.plan.gaps]
+    omissions += map(explain_unseen, table.unseen)
     if table.plan.omitted_count:
         omissions.append(f"{format_count(table.plan.omitted_count, 'fault')} that --only left out")
     return omissions
