@@ -5,8 +5,6 @@ setting, as in `idempotency_key = "true"` or `QUEUE_KEY = "jobs:pending"`. Maski
 request and log line that has them, so a value that reads like a setting is no token.
 """
 
-# allow-file(prose): finds secrets in the commands of other programs
-
 from __future__ import annotations
 
 import re
