@@ -33,7 +33,8 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 #     and checks. It replaces version 12. The built-in cluster uses it for `Setup.reenactment`, and for the
 #     overrides of `what if`. It also has `ProgramSetup.resolves_names`.
 # 14: the clients of a live lab in the built-in cluster, and `Reenactment.live`. For programs, it replaces version 13,
-#     and has the options `baseline`, `restarts_drivers`, `has_refined_recovery` and `recovery_min_us`.
+#     and has the options `baseline`, `restarts_drivers`, `has_refined_recovery` and `recovery_min_us`, as well as
+#     `ProgramSetup.masks_tokens`, `Dependencies.checksums`, and two more aimed faults.
 VERSION: Final = 14
 PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13, 14)
 VERSION_WITH_WHAT_IF: Final = 13

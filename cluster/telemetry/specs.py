@@ -99,8 +99,8 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     is_cell: bool = False
     baseline: Baseline | None = None  # with which a cell is compared
     restarts_drivers: bool = True  # if not, a driver stays down once a cell's fault has made it exit
-    # Whether the rules of recovery know a standby, a driver under `timeout`, and a driver that nobody calls. Those of a
-    # repro up to format 13 do not, so that its run ends when it did.
+    # Whether the rules know a standby, a driver under `timeout`, a driver that nobody calls, and the operations of one
+    # path. Those of a repro up to format 13 do not, so that its run strikes and ends when it did.
     has_refined_recovery: bool = False
     recovery_min_us: Micros = 0  # an application gets at least this long to recover
     opening_fault: str = ""  # an aimed fault that a live lab arms before its drivers can send their first request

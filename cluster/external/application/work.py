@@ -45,11 +45,14 @@ _SUCCESS: Final = "success"  # the status of any good response but HTTP's
 
 
 class WorkTally:
-    """It counts the requests that are sent while `is_counting` is set. Only an old repro unsets `knows_standbys`."""
+    """It counts the requests that are sent while `is_counting` is set.
 
-    def __init__(self, servers: Sequence[Server], *, knows_standbys: bool = True) -> None:
+    With `is_repro_13`, it knows no standbys, operations or housekeeping, as the repros up to that format expect.
+    """
+
+    def __init__(self, servers: Sequence[Server], *, is_repro_13: bool = False) -> None:
         self.is_counting = False
-        self._knows_standbys = knows_standbys
+        self._is_repro_13 = is_repro_13
         self._tables = {server.node: server.group for server in servers}
         # Workers poll and send heartbeats even if no driver ever reaches the application.
         drivers = [server.node for server in servers if server.is_driver]
@@ -88,7 +91,7 @@ class WorkTally:
             served.aftermath.unconnected_us = 0
         shape = request.shape
         shows_work = request.shows_work
-        if not self._knows_standbys:  # the kinds decide how long a run waits for recovery
+        if self._is_repro_13:  # the kinds decide how long a run waits for recovery
             shape = request.coarse_shape or shape
             shows_work = not (request.is_routine or request.is_framing)
         return self._begin(route, shape, "real" if shows_work else "routine", request.blocks, now_us)
@@ -283,7 +286,7 @@ class WorkTally:
         strikes = []
         for attempt, struck in self._strikes:
             strikes.append(replace(struck, is_empty_poll=attempt.is_empty and attempt.is_poll))
-        standbys = list_standbys(kinds) if self._knows_standbys else []
+        standbys = [] if self._is_repro_13 else list_standbys(kinds)
         waiting = [kind.counts for kind in kinds if kind.waiting and kind.blocks != "no"]
         return Work(
             kinds=tuple(kind.copy_counts() for kind in kinds),

@@ -112,7 +112,7 @@ class ServerEngine:
             servers=sandbox.servers,
             checks=sandbox.checks,
         )
-        self.tally = WorkTally(sandbox.servers, knows_standbys=setup.options.has_refined_recovery)
+        self.tally = WorkTally(sandbox.servers, is_repro_13=not setup.options.has_refined_recovery)
         self.cluster = ServerCluster(
             spec,
             loop.clock,

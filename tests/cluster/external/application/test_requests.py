@@ -39,7 +39,7 @@ def test_no_request_is_left_waiting_after_its_connection_has_closed(name, data):
 
 
 def test_old_repro_counts_all_operations_of_a_path_as_one_kind():
-    tally = WorkTally((), knows_standbys=False)
+    tally = WorkTally((), is_repro_13=True)
     tally.is_counting = True
     [event] = decode([(CLIENT, post("/rpc", '{"jsonrpc": "2.0", "method": "ping"}'))])
     tally.begin(Route("n2", "n1.http"), event.request, 1)
