@@ -18,6 +18,8 @@ from cluster.commands.verbs.partitions import Blackhole, Isolate, Partition, Ref
 from cluster.commands.verbs.processes import (
     Action,
     Crash,
+    DelayResponse,
+    LoseConnection,
     LoseRequest,
     LoseResponse,
     Pause,
@@ -36,9 +38,22 @@ from cluster.core.types import Micros
 FAULT_DEFAULT_US: Micros = 600_000_000
 PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, which are short
 
-Fault = Partition | ShapedPartition | Isolate | Pause | Crash | LinkCommand | Refuse | Skew | Drift | Disk | Action
+Fault = (
+    Partition
+    | ShapedPartition
+    | Isolate
+    | Pause
+    | Crash
+    | DelayResponse
+    | LinkCommand
+    | Refuse
+    | Skew
+    | Drift
+    | Disk
+    | Action
+)
 SelectiveFault = Partition | Latency | Throttle | Truncate  # the faults that can have a `Selection`
-Aimable = Pause | Crash | LoseResponse  # with `after`, they wait for a request of an application
+Aimable = Pause | Crash | LoseResponse | DelayResponse  # with `after`, they wait for a request of an application
 MembershipCommand = Add | Remove | Replace
 IncidentCommand = DropResponse | HoldResponse | ArmFailpoint | TypeInEditor  # only in an incident run
 TimeCommand = Freeze | Thaw | RunTo | SetPace | StepPace  # control the lab clock
@@ -79,7 +94,7 @@ def active_duration_us(command: ExpiringCommand) -> Micros:
     """
     if command.for_us or isinstance(command, Repeat):
         return command.for_us
-    return PAUSE_DEFAULT_US if isinstance(command, Pause) else FAULT_DEFAULT_US
+    return PAUSE_DEFAULT_US if isinstance(command, Pause | DelayResponse) else FAULT_DEFAULT_US
 
 
 Repair = Heal | Undo | Resume | Restart  # end faults
@@ -93,6 +108,7 @@ __all__ = [
     "Blackhole",
     "Command",
     "Crash",
+    "DelayResponse",
     "Disk",
     "Drift",
     "DropResponse",
@@ -111,6 +127,7 @@ __all__ = [
     "Latency",
     "LinkCommand",
     "Links",
+    "LoseConnection",
     "LoseRequest",
     "LoseResponse",
     "MembershipCommand",

@@ -159,7 +159,7 @@ class Servers(TargetKind):
                 return f"the action {command.name} has no `undo`, so it takes no duration"
         if (
             len(self.servers) == 1
-            and not isinstance(command, MachineFault | model.LoseResponse)
+            and not isinstance(command, MachineFault | model.Aimable)
             and not any(map(is_client_or_port, targets))
         ):
             name = self.servers[0].name

@@ -190,7 +190,7 @@ class FaultTable:
         if (
             not plan.links
             and not plan.nodes
-            and not isinstance(command, model.Pause | model.Crash | model.Repeat | model.Action)
+            and not isinstance(command, model.Pause | model.Crash | model.DelayResponse | model.Repeat | model.Action)
         ):
             raise UsageError(
                 f"{display_command(command.canonical())} does not affect any network link: choose other nodes"

@@ -15,6 +15,14 @@ def format_count(count: int, singular: str, plural: str = "") -> str:
     return f"{count:,} {pluralize(count, singular, plural)}"
 
 
+def format_ordinal(number: int) -> str:
+    """Return `1st`, `2nd`, `11th` or `23rd`."""
+    if number % 100 in (11, 12, 13):
+        return f"{number}th"
+    suffix = {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
+    return f"{number}{suffix}"
+
+
 def join_words(words: Sequence[str], conjunction: str = "and") -> str:
     """Join words as a list: `a`, `a and b`, `a, b and c`."""
     return f"{', '.join(words[:-1])} {conjunction} {words[-1]}" if len(words) > 1 else "".join(words)

@@ -1,11 +1,12 @@
-"""Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart`, `wipe`, `action`, and two losses.
+"""Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart`, `wipe`, `action`, and faults at requests.
 
-`for_us` is the duration of a pause or crash. 0 selects the default duration, which `cluster.commands.model` defines.
+`for_us` is the duration of a fault. 0 selects the default duration, which `cluster.commands.model` defines.
 `after` aims a fault at a request: it is a pattern (see `cluster.external.application.patterns`), or "".
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Self
 
 from cluster.commands.command import NodeCommand, duration_suffix
@@ -87,6 +88,23 @@ class LoseRequest(LoseResponse, frozen=True, kw_only=True):
         return f"lose-request {self.targets_text}{_format_aim(self.after)}"
 
 
+class LoseConnection(LoseResponse, frozen=True, kw_only=True):
+    """Delivers the response to a request of one target, and then resets the connection, which is idle by then."""
+
+    def canonical(self) -> str:
+        return f"lose-connection {self.targets_text}{_format_aim(self.after)}"
+
+
+class DelayResponse(NodeCommand, frozen=True, kw_only=True):
+    """Lets a request of one target take effect, and holds the response. It ends early if the caller hangs up."""
+
+    for_us: Micros = 0
+    after: str
+
+    def canonical(self) -> str:
+        return f"delay-response {self.targets_text}{duration_suffix(self.for_us)}{_format_aim(self.after)}"
+
+
 class Resume(NodeCommand, frozen=True):
     """Ends the pauses of the target nodes. Their other faults stay active.
 
@@ -148,18 +166,21 @@ def _parse_crash(line: Line) -> Crash:
     return line.end_with(Crash(targets=take_targets(line), for_us=line.for_us, after=line.after))
 
 
-def _parse_lose_response(line: Line) -> LoseResponse:
-    command = line.end_with(LoseResponse(take_targets(line), after=line.after))
-    if not command.after:
-        raise incomplete_command(line.text, "the request, as in 'lose-response api after COMMIT'")
+def _parse_loss(kind: type[LoseResponse], line: Line) -> LoseResponse:
+    command = line.end_with(kind(take_targets(line), after=line.after))
+    _require_aim(line, command.verb)
     return command
 
 
-def _parse_lose_request(line: Line) -> LoseRequest:
-    command = line.end_with(LoseRequest(take_targets(line), after=line.after))
-    if not command.after:
-        raise incomplete_command(line.text, "the request, as in 'lose-request api after COMMIT'")
+def _parse_delay_response(line: Line) -> DelayResponse:
+    command = line.end_with(DelayResponse(take_targets(line), for_us=line.for_us, after=line.after))
+    _require_aim(line, command.verb)
     return command
+
+
+def _require_aim(line: Line, verb: str) -> None:
+    if not line.after:
+        raise incomplete_command(line.text, f"the request, as in '{verb} api after COMMIT'")
 
 
 def _parse_stop(line: Line) -> Stop:
@@ -269,7 +290,7 @@ VERBS = (
     ),
     Verb(
         verb="lose-response",
-        read=_parse_lose_response,
+        read=partial(_parse_loss, LoseResponse),
         can_be_aimed=True,
         usage="lose-response T after REQUEST",
         group="process",
@@ -280,7 +301,7 @@ VERBS = (
     ),
     Verb(
         verb="lose-request",
-        read=_parse_lose_request,
+        read=partial(_parse_loss, LoseRequest),
         can_be_aimed=True,
         usage="lose-request T after REQUEST",
         group="process",
@@ -288,6 +309,31 @@ VERBS = (
         help="Reset the connection in place of that request, which the server then never receives.",
         example="lose-request any after COMMIT",
         labs=(LabKind.SERVERS,),
+    ),
+    Verb(
+        verb="lose-connection",
+        read=partial(_parse_loss, LoseConnection),
+        can_be_aimed=True,
+        usage="lose-connection T after REQUEST",
+        group="process",
+        words=(ANY_TARGET,),
+        help="Deliver that request's response, and then reset the connection.",
+        example="lose-connection any after INSERT",
+        labs=(LabKind.SERVERS,),
+    ),
+    Verb(
+        verb="delay-response",
+        read=_parse_delay_response,
+        can_be_aimed=True,
+        usage="delay-response T after REQUEST",
+        group="process",
+        lasts=True,
+        words=(ANY_TARGET,),
+        help="Hold that request's response, so that its caller may time out.",
+        undo="deliver the response",
+        example="delay-response any after COMMIT",
+        labs=(LabKind.SERVERS,),
+        fault=FaultDisplay("»", ">", "latency", label="~ late response"),
     ),
     Verb(
         verb="action",

@@ -104,7 +104,9 @@ class Comparison:
     # ---- facts about one unit ---------------------------------------------------------------------------------------
 
     def identify(self, unit: Unit) -> Kind:
-        return Kind(self._name_table(unit.source), self._name_table(unit.target), unit.shapes)
+        # A transaction that the fault has cut short still stands for the whole one of the baseline.
+        shapes = self._cell.row.shapes if unit is self.struck and self._cell.is_inside else unit.shapes
+        return Kind(self._name_table(unit.source), self._name_table(unit.target), shapes)
 
     def _name_table(self, node: str) -> str:
         return self._servers[node].group if node in self._servers else node

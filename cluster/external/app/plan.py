@@ -17,6 +17,7 @@ from cluster.external.app.units import Unit, list_units
 from cluster.external.application.patterns import Pattern, Write
 from cluster.external.application.points import Point
 from cluster.server_file.model import Server, ServerFile
+from cluster.text.phrases import format_ordinal
 
 
 class Column(StrEnum):
@@ -24,13 +25,21 @@ class Column(StrEnum):
 
     REQUEST_LOST = "request lost"
     RESPONSE_LOST = "response lost"
+    RESPONSE_LATE = "response late"
+    RESET = "reset"
     CRASH = "crash"
     PAUSE = "pause"
+
+    @property
+    def heading(self) -> str:
+        return {Column.RESET: "reset inside", Column.CRASH: "crash after"}.get(self, self.value)
 
 
 _VERBS: Final = {
     Column.REQUEST_LOST: "lose-request",
     Column.RESPONSE_LOST: "lose-response",
+    Column.RESPONSE_LATE: "delay-response",
+    Column.RESET: "lose-connection",
     Column.CRASH: "crash",
     Column.PAUSE: "pause",
 }
@@ -71,18 +80,31 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Cell(msgspec.Struct, frozen=True, kw_only=True):
-    """`request` is the ID of the baseline's request at which it aims, or 0. `is_inside` means inside a transaction."""
+    """One fault at one row.
+
+    Attributes:
+        request: The ID of the baseline's request at which it aims, or 0.
+        statement: The number of the statement after which it strikes inside a transaction, from 1. Otherwise 0.
+    """
 
     row: Row
     column: Column
     fault: Fault
     request: int = 0
-    is_inside: bool = False
+    statement: int = 0
+
+    @property
+    def is_inside(self) -> bool:
+        return bool(self.statement)
 
     def describe(self) -> str:
         if not self.row.caller:
             return f"restart of {self.row.target}"
-        moment = " after its first statement" if self.is_inside else ""
+        moment = ""
+        if self.column is Column.RESET:
+            moment = f" after its {format_ordinal(self.statement)} statement"  # to `--only`, all numbers are equal
+        elif self.is_inside:
+            moment = " after its first statement"
         return f"{self.row.route}: {self.row.name}: {self.column}{moment}"
 
     def is_selected_by(self, pattern: str) -> bool:
@@ -90,7 +112,7 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
         if self.row.former and msgspec.structs.replace(self, row=self.row.former).is_selected_by(pattern):
             return True
         row = self.row
-        heading = "crash after" if self.column is Column.CRASH else self.column
+        heading = self.column.heading
         texts = [self.describe(), f"{row.route} {row.name} {heading}", " ".join((row.route, *row.shapes, heading))]
         return any(Pattern(pattern).matches_shapes([text]) for text in texts)
 
@@ -150,16 +172,18 @@ def _sort_rows(cells: list[Cell]) -> list[Cell]:
     return sorted(cells, key=lambda cell: (callers.index(cell.row.caller), requests[cell.row]))
 
 
-def _rank(cell: Cell) -> tuple[bool, bool, bool]:
-    """Run writes, then restarts, then reads. Most bugs follow a write, and pauses take the longest."""
+def _rank(cell: Cell) -> tuple[bool, bool, bool, bool]:
+    """Run writes, then restarts, then reads. Most bugs follow a write, and few need a reset inside a transaction."""
     is_read = bool(cell.row.caller) and not cell.row.may_write
-    return cell.column is Column.PAUSE, is_read, not cell.row.caller
+    takes_long = cell.column in (Column.RESPONSE_LATE, Column.PAUSE)
+    return takes_long, cell.column is Column.RESET, is_read, not cell.row.caller
 
 
 class _Planner:
     def __init__(self, file: ServerFile, baseline: Run, pause_us: Micros) -> None:
         self._baseline = baseline
-        self._pause_us = pause_us
+        # Most timeouts are at most 30 s, like most leases, so one length serves both.
+        self._lengths_us = {Column.RESPONSE_LATE: pause_us, Column.CRASH: _DOWN_US, Column.PAUSE: pause_us}
         self._servers = {server.node: server for server in file.servers}
         self._units = list_units(baseline.requests)
         self._work = [unit for unit in self._units if baseline.began_us <= unit.sent_us < baseline.ended_us]
@@ -219,12 +243,15 @@ class _Planner:
             yield self._build_cell(row, Column.REQUEST_LOST, unit, last, idle)
         if unit.is_answered:  # a blocking read may wait for the whole run
             yield self._build_cell(row, Column.RESPONSE_LOST, unit, last, idle)
+            yield self._build_cell(row, Column.RESPONSE_LATE, unit, last, idle)
+        for index in _choose_resets(unit):
+            yield self._build_cell(row, Column.RESET, unit, index, idle)
         if is_driver:
             return
         if unit.is_answered:
             yield self._build_cell(row, Column.CRASH, unit, last, idle)
         yield self._build_cell(row, Column.PAUSE, unit, last, idle)
-        first = next(index for index, step in enumerate(steps) if unit.statements[0] in step)
+        first = unit.find_step(unit.statements[0])
         if first < last:  # the program then holds its locks, or what it has read grows stale
             yield self._build_cell(row, Column.PAUSE, unit, first, idle)
 
@@ -256,8 +283,11 @@ class _Planner:
         known_steps = step_index if column is Column.REQUEST_LOST else step_index + 1
         digests = Counter(each.digest_replies(known_steps) for each in idle)
         del digests[unit.digest_replies(known_steps)]
-        is_inside = step_index < len(steps) - 1
-        label = name_statement(unit.statements[0]) if is_inside else row.label
+        label = row.label
+        statement = 0
+        if step_index < len(steps) - 1:
+            statement = sum(each.id <= request.id for each in unit.statements)
+            label = name_statement(unit.statements[statement - 1])
         pattern = Pattern(
             Write.build([label]).label,
             point=Point(request.point_key, request.occurrence),
@@ -268,10 +298,10 @@ class _Planner:
             targets=tuple(node for node, server in self._servers.items() if server.group == row.caller),
             after=pattern.format(),
             at_us=(request.ended_us if unit.is_answered else request.sent_us) - self._baseline.began_us,
-            for_us={Column.CRASH: _DOWN_US, Column.PAUSE: self._pause_us}.get(column, 0),
+            for_us=self._lengths_us.get(column, 0),
             tail_us=self._tail_us,
         )
-        return Cell(row=row, column=column, fault=fault, request=request.id, is_inside=is_inside)
+        return Cell(row=row, column=column, fault=fault, request=request.id, statement=statement)
 
     # ---- restarts and gaps ------------------------------------------------------------------------------------------
 
@@ -319,6 +349,22 @@ class _Planner:
                 yield Gap(route, "faultline cannot tell which program sends these requests")
             elif self._has_cells(unit.source) and (route, unit.main.shape) not in covered and unit.main.point_key:
                 yield Gap(route, "a transaction was still open at the end of the baseline; raise --for")
+
+
+def _choose_resets(unit: Unit) -> list[int]:
+    """Return the steps of a transaction after which to reset its connection.
+
+    A client that continues on a new connection keeps only the later writes, and has lost its locks. A check may cover
+    any two of the writes, so each gap between them gets a cell.
+    """
+    writes = [each for each in unit.statements if each.may_write]
+    if not writes:
+        return []
+    indexes: dict[str, int] = {}  # by point key, so that a loop over many rows gets one cell
+    for statement in (unit.statements[0], *writes[:-1]):
+        if statement.point_key != unit.last.point_key:
+            indexes.setdefault(statement.point_key, unit.find_step(statement))
+    return list(indexes.values())
 
 
 def _digest(unit: Unit) -> str:

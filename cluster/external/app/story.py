@@ -24,14 +24,16 @@ from cluster.external.app.plan import Cell, Column
 from cluster.external.app.runs import Run, format_length
 from cluster.external.app.units import Unit
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.events import UnexpectedExit
+from cluster.telemetry.events import FaultEnded, UnexpectedExit
 from cluster.telemetry.traffic import RequestRecord
+from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 
 Mark = Literal["same", "fault", "added", "missing"]
 
 _ADDED_MAX: Final = 3
 _EARLIER_MAX: Final = 2
+_WAITS: Final = {Column.PAUSE: "pause", Column.RESPONSE_LATE: "delay"}
 # With the programs' names, most lines then fit in 80 columns, and the others in twice that.
 _TEXT_CHARS_MAX: Final = 64
 _RESULT_CHARS_MAX: Final = 26
@@ -172,9 +174,9 @@ class _Teller:
             yield Line("added", f"{self._name(node)} {status}{last_words}")
 
     def _list_rival_writes(self, difference: Difference) -> Iterator[Line]:
-        """During a pause, other programs can change what the victim is about to overwrite."""
+        """While the victim waits, other programs can change what it is about to overwrite."""
         stale = next(iter(select_writes(difference.shared)), None)
-        if self._cell.column is not Column.PAUSE or self._id or stale is None:
+        if self._cell.column not in _WAITS or self._id or stale is None:
             return
         rivals = []
         for unit in select_writes(self._comparison.units):
@@ -183,7 +185,8 @@ class _Teller:
             if is_meanwhile and is_same_kind and unit.source != stale.source:
                 rivals.append(unit)
         if rivals:
-            yield Line("same", f"{self._describe(rivals[-1])} (the last of {len(rivals):,} during the pause)")
+            count = f"the last of {len(rivals):,} during the {_WAITS[self._cell.column]}"
+            yield Line("same", f"{self._describe(rivals[-1])} ({count})")
 
     def _describe_fault(self) -> str:
         victim = self._name(self._strike.targets[0])
@@ -194,10 +197,22 @@ class _Teller:
             return f"the {ending or 'request'} is lost, so it has no effect"
         if self._cell.column is Column.RESPONSE_LOST:
             return f"the response is lost, so {victim} cannot know the result"
+        if self._cell.column is Column.RESPONSE_LATE:
+            return self._describe_delay(victim)
+        if self._cell.column is Column.RESET:
+            return "the connection is reset before the next statement"
         if self._cell.column is Column.CRASH:
             return f"{victim} is killed before it reads the response"
         moment = "after the first statement" if self._cell.is_inside else "before it reads the response"
         return f"{victim} is paused for {format_length(self._cell.fault.for_us)} {moment}"
+
+    def _describe_delay(self, victim: str) -> str:
+        ends = (event for event in self._run.items if isinstance(event, FaultEnded) and event.id == self._strike.id)
+        end = next(ends, None)
+        if end and end.reason == "done":
+            waited = format_duration(end.at_us - self._strike.at_us)
+            return f"the response is late, and {victim} stops waiting after {waited}"
+        return f"the response reaches {victim} {format_length(self._cell.fault.for_us)} late"
 
     def _choose_statement(self, unit: Unit) -> RequestRecord:
         """Return the main statement, unless only another is about the check's ID or, without one, the struck table."""
@@ -216,6 +231,8 @@ class _Teller:
             text += f"; {unit.ending}"
         if unit.last.loss == "request":  # the fault's line says so
             return text
+        if self._has_left_transaction(request):
+            return f"{text}, outside any transaction"
         if request.fate != "committed" and (fate := describe_fate(request)):
             return f"{text}, {fate}"
         if (unit.ending or len(unit.statements) > 1) and not (request.is_error or unit.last.is_error):
@@ -224,6 +241,13 @@ class _Teller:
         result = unit.last.result if request.result == "QUEUED" or unit.last.is_error else request.result
         chars_max = _LOG_CHARS_MAX if request.is_error or unit.last.is_error else _RESULT_CHARS_MAX
         return f"{text} → {abridge(result, chars_max, self._id) or 'no response'}"
+
+    def _has_left_transaction(self, request: RequestRecord) -> bool:
+        """Return whether a write of the struck transaction has taken effect by itself, on a new connection."""
+        if self._cell.column is not Column.RESET or request.source not in self._strike.targets:
+            return False
+        is_alone = request.fate == "committed" and not request.transaction
+        return is_alone and request.sent_us >= self._strike.at_us and request.shape in self._cell.row.shapes
 
     def _shorten(self, text: str, request: RequestRecord) -> str:
         if request.subject:  # an ORM repeats the table's name before each column

@@ -67,6 +67,9 @@ class Unit:
     def list_steps(self) -> list[list[RequestRecord]]:
         return [list(step) for _, step in groupby(self.requests, key=_get_point)]
 
+    def find_step(self, request: RequestRecord) -> int:
+        return next(index for index, step in enumerate(self.list_steps()) if request in step)
+
     def digest_replies(self, step_count: int) -> str:
         """Return the digest of the replies to the first steps, as an aim computes it."""
         steps = self.list_steps()[:step_count]

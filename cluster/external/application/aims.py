@@ -1,11 +1,13 @@
 """`Aims`: decides which request an aimed fault strikes, at which moment, and why it struck none.
 
 A fault such as `crash api after "COMMIT"` waits until one of its targets sends a write that matches its pattern. It
-then strikes that target alone, once, before the target can read the response:
+then strikes that target alone, once, before the target can act on the response:
 
     lose-request                before the request leaves, so the server never sees it
     pause                       as soon as the request is sent
     crash, lose-response        when the response begins, so that even a blocking `BRPOP` has taken its job
+    delay-response              likewise; the later responses on that connection wait behind it
+    lose-connection             when the response is complete, which the target still receives
     any, with `returns data`    when the response is complete, unless it is empty; the fault then keeps waiting
 
 The idle replies of a point (see `patterns`) work like `returns data`. A lost request gets no response, so only the
@@ -21,7 +23,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.commands import model
 from cluster.core.types import Micros, NodeId
-from cluster.external.application.interception import Interception
+from cluster.external.application.interception import Effect, Interception
 from cluster.external.application.patterns import Pattern, Write
 from cluster.external.application.points import NO_POINT, Point
 from cluster.server_file.passwords import is_ordinary, mask_passwords
@@ -33,10 +35,17 @@ if TYPE_CHECKING:
 
 WRITES_MAX: Final = 1_000  # of each node; a plain word in a key or a path makes a new shape
 _LABELS_LISTED_MAX: Final = 4
+_EFFECTS: Final = {
+    "pause": Effect.NONE,
+    "crash": Effect.DROP,
+    "lose-response": Effect.DROP,
+    "delay-response": Effect.HOLD,
+    "lose-connection": Effect.RESET_AFTER,
+}
 
 
 class Aim(NamedTuple):
-    """A fault that waits for its request. `verb` is "pause", "crash", "lose-request" or "lose-response"."""
+    """A fault that waits for its request. `verb` is that of a `model.Aimable`."""
 
     id: int
     verb: str
@@ -51,6 +60,10 @@ class Aim(NamedTuple):
     @property
     def loses_request(self) -> bool:
         return self.verb == "lose-request"
+
+    @property
+    def delays_response(self) -> bool:
+        return self.verb == "delay-response"
 
 
 class Strike(NamedTuple):
@@ -122,7 +135,7 @@ class Aims:
         strike.exchange.interception = Interception(
             begin=partial(self.strike, strike, inject),
             needs_data=aim.pattern.needs_data,
-            loses_response=aim.verb != "pause",
+            effect=_EFFECTS[aim.verb],
             idle_replies=aim.pattern.idle_replies,
         )
         return None

@@ -3,10 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from cluster.net.decoding.model import RequestEvent
+
+
+class Effect(Enum):
+    """What a fault does to the response at which it begins."""
+
+    NONE = auto()
+    DROP = auto()  # the connection is reset in its place
+    HOLD = auto()  # it arrives when the fault ends
+    RESET_AFTER = auto()  # it arrives, and then the connection is reset
 
 
 class Interception(NamedTuple):
@@ -14,13 +24,13 @@ class Interception(NamedTuple):
 
     begin: Callable[[], bool]
     needs_data: bool
-    loses_response: bool
+    effect: Effect
     idle_replies: tuple[str, ...] = ()
 
     def is_due(self, event: RequestEvent, replies: str) -> bool:
         """`replies` is the digest of the transaction's replies, up to this one."""
         if self.idle_replies:
             return event.kind == "answered" and replies not in self.idle_replies
-        if not self.needs_data:
-            return True
-        return event.kind == "answered" and event.outcome == "ok" and not event.request.is_framing
+        if self.needs_data:
+            return event.kind == "answered" and event.outcome == "ok" and not event.request.is_framing
+        return event.kind == "answered" or self.effect is not Effect.RESET_AFTER

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from cluster.core.types import Micros
-from cluster.external.application.interception import Interception
+from cluster.external.application.interception import Effect, Interception
 from cluster.external.application.kinds import Attempt, Route
 from cluster.external.application.patterns import Write
 from cluster.external.application.points import NO_POINT, NO_REPLIES, Point, PointCounter, compute_key, extend_digest
@@ -68,7 +68,11 @@ class RequestLog:
 
 
 class RequestReader:
-    """Follows one connection. Data that a fault holds or truncates has not been received."""
+    """Follows one connection. Data that a fault holds or truncates has not been received.
+
+    Attributes:
+        must_reset: Whether the caller of `read_received` must deliver that data, and then reset both ends.
+    """
 
     def __init__(
         self, log: RequestLog, decoder: ConnectionDecoder, connection: int, route: Route, on_write: WriteHandler
@@ -89,6 +93,8 @@ class RequestReader:
         self._loss: RequestLoss = ""
         self._is_counted_as_undecoded = False
         self._is_counted_as_pushed = False
+        self._held: tuple[bytes, Sequence[RequestEvent]] | None = None
+        self.must_reset = False
 
     def read_sent(self, data: bytes, now_us: Micros) -> bool:
         """Return False if a fault discards `data`. The caller must then reset both ends."""
@@ -148,10 +154,32 @@ class RequestReader:
     def read_received(self, data: bytes, now_us: Micros) -> bool:
         """Return False if a fault discards `data`. The caller must then reset both ends. Empty `data` is the end."""
         events = self._decoder.feed_server(data)
-        is_lost = not self._loss and self._intercept(events)
-        if is_lost:
+        effect = Effect.NONE if self._loss else self._intercept(events)
+        if effect is Effect.HOLD:
+            self._held = data, events
+            return True
+        if effect is Effect.DROP:
             self.fail(now_us)
             self._loss = "response"
+        self.must_reset = effect is Effect.RESET_AFTER
+        self._receive(data, events, now_us)
+        return effect is not Effect.DROP
+
+    @property
+    def is_holding(self) -> bool:
+        """Whether a fault delays the latest received data. Until `release`, deliver none of it, and read no more."""
+        return self._held is not None
+
+    def release(self, now_us: Micros) -> None:
+        if self._held is None:
+            return
+        data, events = self._held
+        self._held = None
+        # What the caller has sent meanwhile can have made the decoder give up.
+        known = [event for event in events if event.kind == "sent" or event.request.number in self._pending]
+        self._receive(data, known if self._decoder.is_opaque else events, now_us)
+
+    def _receive(self, data: bytes, events: Sequence[RequestEvent], now_us: Micros) -> None:
         for event in events:
             self._handle_response(event, now_us)
         self._records.settle(self._decoder.take_settlements(), now_us)
@@ -161,7 +189,6 @@ class RequestReader:
         elif self._has_sent_last and not any(event.outcome for event in events):
             self._tally.count_reply(self._route, "undecoded" if self._decoder.is_opaque else "handshake", now_us)
         self._has_sent_last = False
-        return not is_lost
 
     def _end_reading(self, data: bytes, now_us: Micros) -> None:
         if self._decoder.is_opaque:
@@ -181,21 +208,22 @@ class RequestReader:
             self._is_counted_as_pushed = True
             self._queue.pushed += 1
 
-    def _intercept(self, events: Sequence[RequestEvent]) -> bool:
-        """Begin the faults that have waited for these events. Return whether the response is lost."""
+    def _intercept(self, events: Sequence[RequestEvent]) -> Effect:
+        """Begin the faults that have waited for these events, up to the first one that affects the data."""
+        effect = Effect.NONE
         for event in events:
             if event.kind == "answered" and not event.request.is_routine:
                 self._replies = extend_digest(self._replies, [event.result])
             exchange = self._pending.get(event.request.number)
-            if exchange is None or exchange.interception is None:
+            if exchange is None or exchange.interception is None or effect is not Effect.NONE:
                 continue
             interception = exchange.interception
             if not interception.is_due(event, self._replies):
                 continue
             exchange.interception = None
-            if interception.begin() and interception.loses_response:
-                return True
-        return False
+            if interception.begin():
+                effect = interception.effect
+        return effect
 
     def _handle_response(self, event: RequestEvent, now_us: Micros) -> None:
         if event.kind == "sent":  # the server has rejected a request before it was complete

@@ -26,6 +26,7 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
 from cluster.supervisor.fleet import Fleet
 from cluster.telemetry.command_outcome import AlreadySatisfied
+from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.results import is_repetition
@@ -69,6 +70,7 @@ class AimedFaults:
         self._attached = attached
         self._waiting: dict[int, _Waiting] = {}  # by request ID, until the router reports its end
         self._cancelled: set[int] = set()
+        self._delays: dict[int, int] = {}  # the request ID of each active `delay-response`, by fault ID
 
     def _list_armed(self) -> list[_Waiting]:
         return [each for number, each in self._waiting.items() if number not in self._cancelled]
@@ -103,11 +105,20 @@ class AimedFaults:
             self._announce()
         return count
 
-    def record_miss(self, report: control.FaultMissed) -> None:
+    def handle_report(self, report: control.FaultTriggered | control.FaultMissed | control.CallerLeft) -> None:
+        match report:
+            case control.FaultTriggered():
+                self._strike(report)
+            case control.FaultMissed():
+                self._record_miss(report)
+            case control.CallerLeft():
+                self._end_delay(report)
+
+    def _record_miss(self, report: control.FaultMissed) -> None:
         command = self._waiting.pop(report.request_id).command
         self._idle_faults.record_aimed(command.canonical(), report.reason)
 
-    def strike(self, report: control.FaultTriggered) -> None:
+    def _strike(self, report: control.FaultTriggered) -> None:
         command, issuer, text = self._waiting.pop(report.request_id)
         aimed_text = command.canonical()
         command = replace(command, targets=(report.node,), after="")
@@ -116,7 +127,7 @@ class AimedFaults:
             began_us = self._injector.report_instant(command, issuer, text).at_us
         else:
             try:
-                began_us = self._stop_process(command, issuer, text, report)
+                began_us = self._begin(command, issuer, text, report)
             except UsageError as error:
                 self._router.send(control.ReleaseResponses(report.request_id))
                 self._idle_faults.record_aimed(aimed_text, str(error))
@@ -124,15 +135,16 @@ class AimedFaults:
         self._event_hub.emit(CrashObserved(began_us, report.node, report.point, request=report.request))
         self._idle_faults.record_aimed(aimed_text, "")
 
-    def _stop_process(
-        self, command: model.Pause | model.Crash, issuer: str, text: str, report: control.FaultTriggered
-    ) -> Micros:
+    def _begin(self, command: model.Fault, issuer: str, text: str, report: control.FaultTriggered) -> Micros:
         if report.request_id in self._cancelled or not self._phases.is_running:
             raise UsageError("it was cancelled just as its request was sent")
         preconditions.omit_down_targets(command, self._injector.down_nodes())
         epoch = self._fleet.epoch(report.node)
         fault = self._fault_table.add(command, build_roster(self._event_hub.view), text, issuer, now_us())
         self._injector.begin(fault)
+        if isinstance(command, model.DelayResponse):
+            self._delays[fault.id] = report.request_id
+            return fault.began_us
 
         def has_stopped(view: ClusterView) -> bool:
             node = view.nodes[report.node]
@@ -143,6 +155,15 @@ class AimedFaults:
         release = control.ReleaseResponses(report.request_id)
         self._tasks.create_task(self._send_when(has_stopped, release))
         return fault.began_us
+
+    def _end_delay(self, report: control.CallerLeft) -> None:
+        for fault_id, request_id in list(self._delays.items()):
+            if request_id == report.request_id:
+                self._injector.end(self._fault_table.find(fault_id), "done")
+
+    def handle_fault(self, event: FaultBegan | FaultEnded) -> None:
+        if isinstance(event, FaultEnded) and event.id in self._delays:
+            self._router.send(control.ReleaseResponses(self._delays.pop(event.id)))
 
     async def _send_when(self, condition: Callable[[ClusterView], bool], message: control.ToRouter) -> None:
         await self._event_hub.wait_until(condition, _SIGNAL_TIMEOUT_US)

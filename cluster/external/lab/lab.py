@@ -265,6 +265,7 @@ class UserNodeLab(Lab):
         self.time.handle_event(event)
         if self._is_application and isinstance(event, e.FaultBegan | e.FaultEnded):
             self.router.send(control.FaultChanged(event))
+            self.aimed_faults.handle_fault(event)
         if self.options.is_cell and isinstance(event, e.FaultBegan):
             self._kill_suites()
         match event:
@@ -335,12 +336,10 @@ class UserNodeLab(Lab):
                     self._mark_ready(event)
             case control.Problem():
                 self._handle_problem(report)
-            case control.FaultTriggered():
-                self.aimed_faults.strike(report)
+            case control.FaultTriggered() | control.FaultMissed() | control.CallerLeft():
+                self.aimed_faults.handle_report(report)
             case control.WorkCounted(work=work):
                 self.checkers.application.record_work(work)
-            case control.FaultMissed():
-                self.aimed_faults.record_miss(report)
             case control.DiskErrorBeforeExit():
                 self._exits.record_disk_error(report)
             case control.BreakpointHit() if self._phases.is_running:

@@ -169,7 +169,7 @@ class ArmFault(msgspec.Struct, frozen=True, array_like=True, tag=True):
     request_id: int
     targets: tuple[NodeId, ...]
     pattern: str
-    verb: str  # "pause", "crash", "lose-request" or "lose-response"
+    verb: str  # of a `model.Aimable`
 
 
 class DisarmFaults(msgspec.Struct, frozen=True, array_like=True, tag=True):
@@ -177,7 +177,7 @@ class DisarmFaults(msgspec.Struct, frozen=True, array_like=True, tag=True):
 
 
 class ReleaseResponses(msgspec.Struct, frozen=True, array_like=True, tag=True):
-    """The pause or crash of a `FaultTriggered` is in effect, so its connection may continue."""
+    """The pause or crash of a `FaultTriggered` is in effect, or its delay is over, so its connection may continue."""
 
     request_id: int
 
@@ -279,6 +279,12 @@ class FaultMissed(msgspec.Struct, frozen=True, array_like=True, tag=True):
     reason: str
 
 
+class CallerLeft(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The caller has closed the connection whose response a `FaultTriggered` delays."""
+
+    request_id: int
+
+
 class WorkCounted(msgspec.Struct, frozen=True, array_like=True, tag=True):
     """The results of an application's requests so far."""
 
@@ -305,6 +311,7 @@ FromRouter = (
     | DiskErrorBeforeExit
     | FaultTriggered
     | FaultMissed
+    | CallerLeft
     | WorkCounted
     | Telemetry
     | Operations

@@ -1,7 +1,8 @@
 """Decodes an application's connections in real time, reports their requests, and starts the aimed faults.
 
 Only the supervisor can signal a process. So the proxy forwards a matching request, reports `FaultTriggered`, and holds
-the connection's responses until the supervisor has confirmed the signal.
+the connection's responses until the supervisor has confirmed the signal. For a `delay-response`, it holds them until
+the supervisor ends that fault.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from msgspec.structs import replace
 
 from cluster.clock.monotonic import now_us
 from cluster.commands.targets import CLIENT
-from cluster.core.types import SECOND, NodeId
+from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.external.application.aims import Aim, Aims, Strike
 from cluster.external.application.kinds import Route
 from cluster.external.application.patterns import Pattern, Write
@@ -30,6 +31,8 @@ from cluster.telemetry.traffic import ALL_CLIENTS, RequestRecord
 REQUESTS_PER_S_MAX: Final = 1_000  # about 300 kB of a recording
 SHAPE_REQUESTS_PER_S_MAX: Final = 200  # so that a polling loop leaves room for the other requests
 _UNANSWERED_MAX: Final = 10_000
+# Some callers close their sending half right after the request, and still wait. To a proxy, that looks like a timeout.
+_HALF_CLOSE_US: Final[Micros] = 200 * MS
 
 
 class RequestTap:
@@ -95,9 +98,11 @@ class RequestTap:
         self.report(has_struck=True)
         self._admitted[strike.exchange.id] = None
         self.silenced = self._suites
-        if strike.aim.stops_process:
+        if strike.aim.stops_process or strike.aim.delays_response:
             self._held[strike.aim.id] = connection
             connection.hold_responses()
+        if strike.aim.delays_response:
+            connection.watch_caller(partial(self._send, control.CallerLeft(strike.aim.id)))
         node = connection.forward.counters.source
         self._send(control.FaultTriggered(strike.aim.id, node, strike.write.describe_point(), strike.exchange.id))
         return True
@@ -143,14 +148,27 @@ class DecodedConnection(ServerConnection):
         self._tap = tap
         self._holds = 0
         self._withheld = deque[Callable[[], None]]()  # what the caller must not notice before it has its signal
+        self._unread = b""  # what has arrived behind a delayed response
+        self._on_caller_left: Callable[[], None] = lambda: None
+        self._delayed_us: Micros = 0
+
+    def watch_caller(self, on_left: Callable[[], None]) -> None:
+        """Call `on_left` if the caller stops waiting for the response whose delay begins now."""
+        self._on_caller_left = on_left
+        self._delayed_us = self.now_us()
 
     def hold_responses(self) -> None:
         self._holds += 1
 
     def release_responses(self) -> None:
         self._holds -= 1
+        if not self._holds:
+            self._reader.release(self.now_us())
         while self._withheld and not self._holds and not self._is_closed:
             self._withheld.popleft()()
+        if self._unread and not self._is_closed:
+            data, self._unread = self._unread, b""
+            self.deliver(self.caller_end, data)
         self.pump()
 
     def _act_on_caller(self, action: Callable[[], None]) -> None:
@@ -181,25 +199,40 @@ class DecodedConnection(ServerConnection):
     def on_eof(self, end: RelayEnd) -> bool:
         if end is self.caller_end:
             self._reader.stop_sending(self.now_us())
+            if self._reader.is_holding and self.now_us() - self._delayed_us >= _HALF_CLOSE_US:
+                self._on_caller_left()
         return super().on_eof(end)
+
+    def on_lost(self, end: RelayEnd) -> None:
+        if end is self.caller_end and self._reader.is_holding:
+            self._on_caller_left()
+        super().on_lost(end)
 
     def deliver(self, end: RelayEnd, data: bytes) -> None:
         if end is self.target_end:
             super().deliver(end, data)
             return
+        if self._reader.is_holding:
+            self._unread += data
+            return
         is_kept = self._reader.read_received(data, self.now_us())
-        self._act_on_caller(partial(self._write_to_caller, data) if is_kept else self.reset)
+        if is_kept:
+            self._act_on_caller(partial(self._write_to_caller, data))
+        if not is_kept or self._reader.must_reset:
+            self._act_on_caller(self.reset)
         if self._withheld:
             self.target_end.update_reading()
 
     def propagate_close(self, end: RelayEnd) -> None:
         if end is self.caller_end:
+            if self._reader.is_holding:  # `release_responses` leads here again
+                return
             if self.target_end.has_failed:
                 self._reader.fail(self.now_us())
-            elif not self._reader.read_received(b"", self.now_us()):
+            elif not self._reader.read_received(b"", self.now_us()) or self._reader.must_reset:
                 self._act_on_caller(self.reset)
                 return
-            if self._holds:  # `release_responses` leads here again
+            if self._holds:  # likewise
                 return
         super().propagate_close(end)
 

@@ -80,7 +80,7 @@ class _AppCommand(click.Command):
     "pause_us",
     type=Duration(),
     default=PAUSE_US,
-    help="Length of each pause. Choose one that outlasts your leases.  [default: 35s]",
+    help="Length of each pause and late response. Choose one that outlasts your leases and timeouts.  [default: 35s]",
 )
 @click.option(
     "--stop",
@@ -119,7 +119,8 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     """Try every fault at every request of your application.
 
     A run without faults shows which requests the programs of FILE.toml send. Each cell of the table is then one run
-    with one fault: a request is lost, its response is lost, or its sender crashes or pauses right there.
+    with one fault: a request is lost, its response is lost or late, its transaction's connection is reset, or its
+    sender crashes or pauses right there.
     """
     ctx.with_resource(interrupt_on_termination())
     table_options = _parse_table_options(options)

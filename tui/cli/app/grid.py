@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
+from operator import itemgetter
 from typing import Final, NamedTuple
 
 from rich.cells import cell_len, set_cell_size
@@ -29,9 +30,9 @@ Paint = Callable[[str, str], str]  # takes a text, and the mark whose color it g
 
 
 class GridRow(NamedTuple):
-    """One row of the table, or several neighbours with equal marks."""
+    """`marks` has one for each of `list_columns`."""
 
-    rows: tuple[Row, ...]
+    row: Row
     marks: tuple[str, ...]
 
     @property
@@ -43,16 +44,23 @@ class GridRow(NamedTuple):
         return WAITING in self.marks and set(self.marks) <= {"", PASSED, WAITING}
 
 
+def list_columns(table: Table) -> list[Column]:
+    """Leave out the columns without a cell. At 80 columns, the rows' names need the room."""
+    used = {cell.column for cell in table.cells}
+    return [column for column in Column if column in used]
+
+
 def list_grid_rows(table: Table) -> list[GridRow]:
     cells = defaultdict[tuple[Row, Column], list[Cell]](list)
     for cell in table.cells:
         cells[cell.row, cell.column].append(cell)
     rows = table.plan.rows if table.plan else ()
-    return [GridRow((row,), tuple(choose_mark(table, cells[row, column]) for column in Column)) for row in rows]
+    columns = list_columns(table)
+    return [GridRow(row, tuple(choose_mark(table, cells[row, column]) for column in columns)) for row in rows]
 
 
 def choose_mark(table: Table, cells: Sequence[Cell]) -> str:
-    """Return the worst result of the cells in one place. A transaction has two pauses."""
+    """Return the worst result of the cells in one place. A transaction has two pauses, and can have several resets."""
     if not cells:
         return ""
     if letters := sorted({letter for cell in cells for letter in table.list_letters(cell)}):
@@ -66,11 +74,16 @@ def choose_mark(table: Table, cells: Sequence[Cell]) -> str:
 
 
 def list_headings(table: Table) -> list[tuple[str, str]]:
-    return [("request", "lost"), ("response", "lost"), ("crash", "after"), ("pause", format_length(table.pause_us))]
+    """Return the two lines of each column's heading."""
+    headings = []
+    for column in list_columns(table):
+        first, _, second = column.heading.partition(" ")
+        headings.append((first, second or format_length(table.pause_us)))
+    return headings
 
 
 def format_grid(table: Table, width: int, rows_max: int | None, paint: Paint) -> list[str]:
-    """Return the headings and the rows. Above `rows_max`, count the rows that say least instead of showing them."""
+    """Return the headings and the rows. Above `rows_max`, only count the rows that have passed or are waiting."""
     rows = list_grid_rows(table)
     summaries: list[str] = []
     if rows_max is not None and len(rows) > rows_max:
@@ -85,11 +98,9 @@ def _shorten(rows: list[GridRow], rows_max: int) -> tuple[list[GridRow], list[st
     passed = [each for each in rows if each.has_passed]
     shown = [each for each in rows if not each.has_passed]
     if not shown:  # a pass must show what was tried, and the writes matter most
-        shown = [each for each in rows if each.rows[0].may_write][: rows_max - 1]
+        shown = [each for each in rows if each.row.may_write][: rows_max - 1]
         passed = [each for each in rows if each not in shown]
     summaries = [f"{_count_rows(passed, is_rest=bool(shown))}: all {PASSED}"] if passed else []
-    if len(shown) + len(summaries) > rows_max:
-        shown = list(_merge_neighbours(shown))
     waiting = [each for each in shown if each.is_waiting]
     excess = len(shown) + len(summaries) - rows_max
     if waiting and excess > 0:
@@ -99,13 +110,8 @@ def _shorten(rows: list[GridRow], rows_max: int) -> tuple[list[GridRow], list[st
     return shown, summaries
 
 
-def _merge_neighbours(rows: list[GridRow]) -> Iterator[GridRow]:
-    for (_, marks), group in groupby(rows, key=lambda each: (each.rows[0].route, each.marks)):
-        yield GridRow(tuple(row for each in group for row in each.rows), marks)
-
-
 def _count_rows(grid_rows: Sequence[GridRow], *, is_rest: bool) -> str:
-    rows = [row for each in grid_rows for row in each.rows]
+    rows = [each.row for each in grid_rows]
     parts = []
     if count := sum(bool(row.caller) for row in rows):
         parts.append(format_count(count, "other request" if is_rest else "request"))
@@ -116,18 +122,25 @@ def _count_rows(grid_rows: Sequence[GridRow], *, is_rest: bool) -> str:
 
 def _format_rows(table: Table, rows: list[GridRow], width: int, paint: Paint) -> Iterator[str]:
     headings = list_headings(table)
+    upper_words = [first for first, _ in headings]
     widths = []
-    for index in range(len(headings)):
-        texts = [*headings[index], *(each.marks[index] for each in rows)]
+    for index, (first, second) in enumerate(headings):
+        texts = [second, *(each.marks[index] for each in rows)]
+        if upper_words.count(first) == 1:  # "response" has room above "lost" and "late" together
+            texts.append(first)
         widths.append(max(map(cell_len, texts)))
-    routes = [mask_controls(each.rows[0].route) for each in rows]
+    routes = [mask_controls(each.row.route) for each in rows]
     route_cells = min(max(map(cell_len, routes)), _ROUTE_CELLS_MAX)
     room = max(_LABEL_CELLS_MIN, width - 1 - route_cells - sum(widths) - len(widths) - 1)
     labels = _fit_labels(rows, room)
     label_cells = max(map(cell_len, labels))
     gap = "  " if room - label_cells > len(widths) else " "
-    for line in zip(*headings, strict=True):
-        texts = [text.center(size) for text, size in zip(line, widths, strict=True)]
+    upper = []
+    for word, group in groupby(zip(upper_words, widths, strict=True), key=itemgetter(0)):
+        span = gap.join(" " * size for _, size in group)
+        upper.append(word.center(len(span)))
+    lower = [second.center(size) for (_, second), size in zip(headings, widths, strict=True)]
+    for texts in (upper, lower):
         yield paint(gap.join([" " * route_cells, " " * label_cells, *texts]).rstrip(), WAITING)
     for each, route, label in zip(rows, routes, labels, strict=True):
         marks = (_place_mark(mark, size, paint) for mark, size in zip(each.marks, widths, strict=True))
@@ -145,10 +158,8 @@ def _fit_labels(rows: list[GridRow], room: int) -> list[str]:
     labels = []
     seen = Counter[tuple[str, str]]()
     for each in rows:
-        row = each.rows[0]
+        row = each.row
         suffix = f" ({row.tag})" if row.tag else ""
-        if others := len(each.rows) - 1:
-            suffix += f" and the next {others}" if others > 1 else " and the next"
         label = _shorten_label(row.label, suffix, room)
         seen[row.route, label] += 1
         if (count := seen[row.route, label]) > 1:

@@ -60,7 +60,7 @@ class _TablePage:
         headings = "".join(f"<th>{first}<br>{second}</th>" for first, second in list_headings(self._table))
         yield f'<div class="scroll"><table class="cells"><tr><th></th><th></th>{headings}</tr>'
         for each in list_grid_rows(self._table):
-            [row] = each.rows
+            row = each.row
             name = self.escape(row.name)
             if row.shapes:
                 shapes = self.escape(

@@ -49,6 +49,9 @@ def format_live_table(table: Table, style: ReportStyle, height: int) -> Terminal
     heading = report.wrap(wording.describe_baseline(table))
     rows_max = max(1, height - len(heading) - len(headlines) - len(("request", "lost", "a wrapped summary")))
     grid = format_grid(table, style.width, rows_max, report.paint)
+    room = height - len(heading) - len(headlines)
+    if len(grid) > room > 0:  # the rows that have failed are never left out of the report
+        grid[room - 1 :] = ["… more rows follow in the report"]
     return TerminalText("\n".join([*heading, *grid, *headlines][:height]))
 
 

@@ -6,7 +6,8 @@ from collections import defaultdict
 from typing import Final
 
 from cluster.core.types import SECOND
-from cluster.external.app.plan import Cell
+from cluster.external.app.plan import Cell, Column
+from cluster.external.app.runs import format_length
 from cluster.external.app.story import Mark
 from cluster.external.app.table import Failure, Table
 from cluster.telemetry.check_names import display_check
@@ -91,5 +92,9 @@ def list_untried(table: Table) -> list[str]:
         untried.append(f"the requests of {join_words(suites)}, and recovery, because a suite is stopped at each fault")
     if not table.file.checks:
         untried.append("the data, because the file has no [check.NAME]; only exits and recovery were checked")
+    if any(cell.column in (Column.RESPONSE_LATE, Column.PAUSE) for cell in table.cells):
+        untried.append(f"timeouts and leases of {format_length(table.pause_us)} or more; for those, raise --pause")
+    if any(cell.is_inside for cell in table.cells):
+        untried.append("a crash, or a lost or late response, before a transaction's last request")
     untried.append("other occurrences of a request, and several faults at once, which `faultline sim` tries")
     return untried

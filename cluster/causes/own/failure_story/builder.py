@@ -21,7 +21,7 @@ from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.request_choice import Link, RequestChoice
 from cluster.causes.own.failure_story.request_wording import label_request
 from cluster.causes.own.failure_story.requests import RequestStory
-from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fault, Focus, Rating
+from cluster.causes.own.failure_story.suspects import CONNECTION_VERBS, EXIT, PARTITION_VERBS, Fault, Focus, Rating
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.server_names import name_servers
@@ -42,6 +42,8 @@ _NOUNS = {
     "disk": ("disk fault",),
     "lose-request": ("lost request",),
     "lose-response": ("lost response",),
+    "lose-connection": ("lost connection",),
+    "delay-response": ("late response",),
     **{verb: (verb,) for verb in ("pause", "wipe", "action", EXIT)},
     **dict.fromkeys(PARTITION_VERBS, ("partition",)),
     **dict.fromkeys(("skew", "drift"), ("clock fault",)),
@@ -172,7 +174,7 @@ def _select_by_requests(
 
 def _name_struck_request(fault: Fault, request_lines: Sequence[StoryLine]) -> None:
     """Add the moment of a pause or a crash to its line, if the story shows the request at which it struck."""
-    if fault.request is None or fault.verb in ("lose-request", "lose-response"):
+    if fault.request is None or fault.verb in CONNECTION_VERBS:
         return
     if not any(line.request == fault.request for line in request_lines):
         return

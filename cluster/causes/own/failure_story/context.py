@@ -12,7 +12,7 @@ from cluster.causes.own.failure_story.model import StoryLine
 from cluster.causes.own.failure_story.processes import describe_exit
 from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.causes.own.failure_story.roles import Roles, describe_first_state
-from cluster.causes.own.failure_story.suspects import EXIT, PARTITION_VERBS, Fault
+from cluster.causes.own.failure_story.suspects import CONNECTION_VERBS, EXIT, PARTITION_VERBS, Fault
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import events, traffic
 from cluster.telemetry.fold import fold
@@ -139,7 +139,7 @@ class Context:
             text += f"{',' * is_timed} {trigger.describe_moment(began.targets)}"
         if end and end.reason == "failed":
             text += ", and fails"
-        stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", "lose-request", "lose-response") else ()
+        stopped = began.targets if began.kind in (*_KILLING_VERBS, "pause", *CONNECTION_VERBS) else ()
         crashes = [crash for node in stopped for crash in self._crashes[began.at_us, node]]
         request = None
         # Several crashes can wait for one server, and then all strike at once.
@@ -184,6 +184,10 @@ class Context:
             text = f"the request of {began.targets[0]} is lost, and that connection is reset"
         elif verb == "lose-response":
             text = f"the response to {began.targets[0]} is lost, and that connection is reset"
+        elif verb == "lose-connection":
+            text = f"{began.targets[0]} receives the response, and then that connection is reset"
+        elif verb == "delay-response":
+            text = f"the response to {began.targets[0]} is held back"
         else:
             text = describe_action(self.view, Entry(ActionKind.FAULT, began.at_us, command))
             text = f"{text} runs" if verb == "action" else f"fault: {text}"

@@ -27,6 +27,7 @@ from cluster.telemetry.traffic import CrashObserved, RequestRecord
 
 EXIT: Final = "exit"  # the verb of an exit that no fault has caused directly
 PARTITION_VERBS: Final = ("cut", "isolate", "reject", "refuse", "blackhole")
+CONNECTION_VERBS: Final = ("lose-request", "lose-response", "lose-connection", "delay-response")
 _LASTING_VERBS = ("crash", "stop", "power", "wipe", "action", "disk", EXIT)
 # Elections, retries and replication mostly end within this time, so a fault can still affect an event this far away.
 _AFTERMATH_US: Micros = 3 * SECOND

@@ -214,8 +214,11 @@ class Run(ABC):
         self._enter_phase(traffic.PHASE_RUNNING)
         self._engine.set_rate(1)
         self._commands.begin()
-        self._run_until(self._is_history_violated, self._began_us + self._setup.duration_us)
+        self._run_until(self._ends_early, self._began_us + self._setup.duration_us)
         self._ended_us = self.clock.lab_us - self._began_us
+
+    def _ends_early(self) -> bool:
+        return self._is_history_violated()
 
     def _is_history_violated(self) -> bool:
         # Other violations do not end the run, so that a frequent, harmless one cannot hide this one.

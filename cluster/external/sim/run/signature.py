@@ -29,6 +29,8 @@ _NOUNS: Final = {
     "dup": "duplicated messages",
     "lose-request": "lost requests",
     "lose-response": "lost responses",
+    "lose-connection": "lost connections",
+    "delay-response": "late responses",
     "skew": "clock jumps",
     "drift": "clock drift",
     "disk": "disk faults",

@@ -34,6 +34,7 @@ _DRAWS_MAX: Final = 1_000  # of operations, to find a write; every workload has 
 _TRANSIENT_FAULTS: Final = (
     model.Crash
     | model.Pause
+    | model.DelayResponse
     | model.Partition
     | model.ShapedPartition
     | model.Isolate

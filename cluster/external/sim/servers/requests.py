@@ -19,7 +19,7 @@ from cluster.commands import model
 from cluster.commands.script import ScriptLine
 from cluster.commands.targets import CLIENT
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.external.application.aims import WRITES_MAX, Aim, Aims, Strike
+from cluster.external.application.aims import WRITES_MAX, Aim, Aims, Inject, Strike
 from cluster.external.application.kinds import Route
 from cluster.external.application.patterns import Pattern, Write
 from cluster.external.application.requests import Exchange, RequestLog
@@ -109,6 +109,9 @@ class RequestStriker:
         file: The whole file. The setup has only its outline, without the secrets.
         may_strike: Returns whether a random fault may now strike a server.
         report: Receives the point of each fault. Without it, no request is recorded.
+
+    Attributes:
+        spared_us: How much sooner than planned the delays have ended, because their callers stopped waiting.
     """
 
     def __init__(
@@ -126,13 +129,16 @@ class RequestStriker:
         self._fleet = fleet
         self._commands = commands
         self._aims = aims
+        self._loop = engine.loop
         self._clock = engine.loop.clock
         self._may_strike = may_strike
         self._report = report
         self._kind = kind_of(file)
         self._aimer = _Aimer(setup)
         self._began_us: Micros | None = None
-        self._pause: Strike | None = None
+        self._pause: tuple[Strike, Inject] | None = None
+        self._delays: dict[int, Endpoint] = {}  # the caller's end, by the ID of the `delay-response`
+        self.spared_us: Micros = 0
         self._chosen: list[ScriptLine] = []
         self.log = RequestLog(
             engine.tally,
@@ -150,16 +156,31 @@ class RequestStriker:
     def handle_event(self, event: Event) -> None:
         if isinstance(event, FaultBegan | FaultEnded):
             self.log.tally.handle_fault(event)
+        if isinstance(event, FaultEnded) and event.id in self._delays:
+            self._loop.call_soon(self._delays.pop(event.id).release_response)
 
     def end_turn(self) -> None:
-        """Pause a program that has sent its request in this turn."""
+        """Pause a program that has sent its request in this turn, and end the delays for which nobody waits."""
         if self._pause is not None:
             pause, self._pause = self._pause, None
-            self._aims.strike(pause, self._inject)
+            self._aims.strike(*pause)
+        if self._delays:
+            self._end_abandoned_delays()
 
-    def _inject(self, strike: Strike) -> bool:
+    def _end_abandoned_delays(self) -> None:
+        faults = self._commands.faults
+        for fault_id, endpoint in list(self._delays.items()):
+            if endpoint.receiver is None:
+                [fault] = faults.table.find(fault_id)
+                self.spared_us += fault.until_us - self._clock.lab_us
+                faults.end([fault], "done")
+
+    def _inject(self, endpoint: Endpoint, strike: Strike) -> bool:
         node = strike.exchange.attempt.route.source
+        fault_id = self._commands.faults.table.next_id
         has_begun = self._commands.strike(strike.aim, node)
+        if has_begun and strike.aim.delays_response:
+            self._delays[fault_id] = endpoint
         if has_begun and self._report is not None:
             point = strike.write.describe_point()
             self._report(CrashObserved(self._clock.lab_us, node, point, request=strike.exchange.id))
@@ -196,9 +217,10 @@ class RequestStriker:
         """Decode a connection from one program to another, instead."""
         route = Route(endpoint.machine, endpoint.remote)
         if route.target != route.source and route.target in self._setup.nodes:
-            endpoint.reader = self.log.open(route, partial(self._visit, route.source))
+            endpoint.reader = self.log.open(route, partial(self._visit, endpoint))
 
-    def _visit(self, node: NodeId, write: Write, exchanges: list[Exchange]) -> None:
+    def _visit(self, endpoint: Endpoint, write: Write, exchanges: list[Exchange]) -> None:
+        node = endpoint.machine
         program = self._fleet.find_program(node)
         is_stopping = program is None or program.has_exited or self._fleet.machines[node].is_struck
         if self._began_us is None or self._pause is not None or is_stopping:
@@ -206,11 +228,12 @@ class RequestStriker:
         now_us = self._clock.lab_us - self._began_us
         last = exchanges[-1]
         aim = self._aims.find(node, write, last.point) or self._choose(node, write, last, now_us)
-        if aim and (strike := self._aims.prepare(aim, write, exchanges, self._inject)):
+        inject = partial(self._inject, endpoint)
+        if aim and (strike := self._aims.prepare(aim, write, exchanges, inject)):
             if aim.loses_request:
-                self._aims.strike(strike, self._inject)
+                self._aims.strike(strike, inject)
             else:
-                self._pause = strike
+                self._pause = strike, inject
         self._aims.record(node, write, now_us)
 
     def _choose(self, node: NodeId, write: Write, last: Exchange, now_us: Micros) -> Aim | None:

@@ -195,6 +195,12 @@ class ServerRun(Run):
         self._points.stop()
         self._requests.stop(self._checkers.idle_faults)
 
+    def _ends_early(self) -> bool:
+        # A cell lasts for its fault and a fixed time after it, so it ends as much sooner as its fault has.
+        if self._requests.spared_us and self._setup.options.is_cell:
+            return self._elapsed_us + self._requests.spared_us >= self._setup.duration_us
+        return self._is_history_violated()
+
     def _admit_operation(self, at_us: Micros) -> bool:
         return self._commands.striker.pacer.admit_operation(at_us)
 

@@ -84,6 +84,7 @@ class Endpoint:
         self._on_refusal: Callable[[Micros], None] | None = None
         self._segments: deque[_Segment] = deque()
         self._is_held = False
+        self._late: list[_Segment] = []  # a response that `reader` holds, and what has arrived after it
         self._has_ended = False
         self.window_bytes = WINDOW_BYTES
         self._heard_us = self._clock.lab_us
@@ -121,8 +122,7 @@ class Endpoint:
         if self.receiver is None:
             return
         if self.reader and not self.reader.read_sent(data, self._clock.lab_us):
-            self._send(b"reset")
-            self._fail(errno.ECONNRESET)
+            self._reset_both_ends()
             return
         self._link.count_read(len(data))
         self.window_bytes -= len(data)
@@ -244,11 +244,37 @@ class Endpoint:
         self._accept = None
         if segment.kind == b"window":
             self.window_bytes += segment.numbers[0]
+        elif self._late:
+            self._late.append(segment)
+            return
         reader = self.reader if segment.data or segment.kind == b"end" else None
-        if reader and not reader.read_received(segment.data or b"", self._clock.lab_us):
-            self._send(b"reset")
-            self._fail(errno.ECONNRESET)
-        elif segment.kind == b"reset":
+        if reader is None:
+            self._pass_on(segment)
+        elif not reader.read_received(segment.data or b"", self._clock.lab_us):
+            self._reset_both_ends()
+        elif reader.is_holding:
+            self._late.append(segment)
+        else:
+            self._pass_on(segment)
+            if reader.must_reset:
+                self._reset_both_ends()
+
+    def release_response(self) -> None:
+        """Deliver the response that a `delay-response` has held."""
+        assert self.reader is not None
+        response, *later = self._late
+        self._late = []
+        self.reader.release(self._clock.lab_us)
+        self._pass_on(response)
+        for segment in later:
+            self._receive(segment)
+
+    def _reset_both_ends(self) -> None:
+        self._send(b"reset")
+        self._fail(errno.ECONNRESET)
+
+    def _pass_on(self, segment: _Segment) -> None:
+        if segment.kind == b"reset":
             self._fail(errno.ECONNRESET)
         elif self.receiver is not None:
             self.receiver(segment.kind, *segment.numbers, data=segment.data)

@@ -24,6 +24,8 @@ _STRIKE_PHRASES = {
     "crash": "killed after",
     "lose-request": "lost the request",
     "lose-response": "lost the response to",
+    "lose-connection": "lost the connection after",
+    "delay-response": "got a late response to",
 }
 _EMPTY = "No requests yet. faultline decodes PostgreSQL, Redis and HTTP/1 on proxy ports, without TLS."
 
