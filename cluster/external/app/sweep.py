@@ -77,7 +77,6 @@ class TableSweep:
         self._save = save
         self._on_change = on_change
         self._examples: dict[Failure, Run] = {}
-        self._baseline_s = 0.0
         self._cells_began_s = 0.0
         self._last_result_s = 0.0
         self.table = Table(runner.file, options.pause_us)
@@ -102,9 +101,7 @@ class TableSweep:
     def _run_baseline(self) -> Run | None:
         """Return the baseline, or None if it has stopped the table."""
         table = self.table
-        began_s = time.monotonic()
         baseline = self._runner.run_baseline(self._options.work_us)
-        self._baseline_s = time.monotonic() - began_s
         table.remarks += baseline.records.result.notes
         table.unseen = baseline.unseen
         table.stop = self._judge_baseline(baseline)
@@ -217,12 +214,15 @@ class TableSweep:
                 failure.stories[cell] = tell_story(self.table.file, baseline, cell, run, diagnosis)
                 self._save(failure, run, diagnosis)
 
-    def estimate_remaining_s(self, workers: int) -> float:
-        """Scale the time of the finished cells or, until each worker has finished one, that of the baseline."""
+    def estimate_remaining_s(self, workers: int) -> float | None:
+        """Scale the time of the finished cells. Return None until each worker has finished one.
+
+        The baseline is no guide, because it has the machine to itself, and never waits for a recovery.
+        """
         finished = list(self.table.results)
         remaining_us = sum(map(_estimate_cost_us, self.table.cells[len(finished) :]))
         if len(finished) < workers:
-            return self._baseline_s * remaining_us / (self._options.work_us + _START_COST_US) / workers
+            return None
         spent_s = self._last_result_s - self._cells_began_s
         return spent_s * remaining_us / sum(map(_estimate_cost_us, finished))
 

@@ -20,7 +20,7 @@ _MINUTES_FROM_S = 100
 
 
 class TableProgress:
-    """A terminal gets the table itself. A log gets the expected time, and each new failure."""
+    """A terminal gets the table itself. A log gets the number of cells, and each new failure."""
 
     def __init__(self, workers: int) -> None:
         self.display = Progress(0)
@@ -35,21 +35,20 @@ class TableProgress:
 
     def update(self, sweep: TableSweep) -> None:
         table = sweep.table
-        remaining = _format_estimate(sweep.estimate_remaining_s(self._workers))
+        remaining_s = sweep.estimate_remaining_s(self._workers)
         # A check that fails is repeated for its whole `within`, which the estimate has not seen yet.
         has_waiting_check = any(check.within_us for check in table.file.checks)
         caveat = ", or more if a check fails" if has_waiting_check and not table.failures else ""
         counts = f"{len(table.results)}/{len(table.cells)} faults, {len(table.list_cells('fail'))} failing"
         self._line = sweep.activity or counts
-        if len(table.results) < len(table.cells):
-            self._line += f", about {remaining} left{caveat}"
+        if remaining_s:
+            self._line += f", about {_format_estimate(remaining_s)} left{caveat}"
         if height := _measure_terminal_height():
             self.display.preview(format_live_table(table, ReportStyle(sys.stderr), height - _RESERVED_ROWS))
             return
         if not self._is_plan_announced:
             self._is_plan_announced = True
-            faults = format_count(len(table.cells), "fault")
-            self.display.notify(f"trying {faults}, which takes about {remaining}{caveat}")
+            self.display.notify(f"trying {format_count(len(table.cells), 'fault')}")
         for failure in table.failures[self._announced_count :]:
             self.display.notify(f"{failure.example.describe()}: {wording.describe_failure(failure)}")
         self._announced_count = len(table.failures)
