@@ -69,6 +69,8 @@ def _format_table(kinds: Sequence[RequestKind], *, has_faults: bool) -> list[str
     title = "Successes before and after the faults:" if has_faults else "Results without any fault:"
     names = [title, *(_name_group(group, name_width) for group in groups)]
     lines = [set_cell_size(name, name_width) + text for name, text in zip(names, figures, strict=True)]
+    if has_faults:
+        lines.append("(struck: how often a fault was aimed at the request)")
     return [_summarize(kinds), *lines]
 
 
