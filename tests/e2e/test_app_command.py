@@ -21,6 +21,8 @@ pytestmark = pytest.mark.exhaustive
 
 SHOP = ROOT / "cluster" / "examples" / "shop.toml"
 LOST_RESPONSE = "checkout to payments: POST /charges: response lost"
+LOST_REQUEST = "checkout to payments: POST /charges: request lost"
+LATE_RESPONSE = "checkout to payments: POST /charges: response late"
 COURIER = f'"{{python}}", "-S", "{Path(__file__).with_name("courier.py")}"'
 DEPOT = f"""
 [server.depot]
@@ -86,10 +88,10 @@ def assert_story_of_a_double_charge(report):
 
 
 @pytest.mark.parametrize("way", [SIMULATED, REAL_AND_SLOW])
-def test_shop_charges_twice_only_if_a_response_is_lost(app, runtime, way):
+def test_shop_charges_twice_only_if_a_response_is_lost_or_late(app, runtime, way):
     report = app(SHOP, "--only", "POST /charges", *way)
     assert report["exit_code"] == 1
-    assert list_results(report) == {"checkout to payments: POST /charges: request lost": "pass", LOST_RESPONSE: "fail"}
+    assert list_results(report) == {LOST_REQUEST: "pass", LOST_RESPONSE: "fail", LATE_RESPONSE: "fail"}
     assert_story_of_a_double_charge(report)
     failure = report["failures"][0]
     if way:
@@ -98,6 +100,18 @@ def test_shop_charges_twice_only_if_a_response_is_lost(app, runtime, way):
         replay = json.loads(faultline(runtime, "sim", "--json", "--repro", failure["repro"], str(SHOP)).stdout)
         assert replay["trace_hash"] == json.loads(Path(failure["repro"]).read_text())["trace_hash"]
         assert replay["exit_code"] == 1
+
+
+@needs("native")
+def test_cell_of_a_late_response_ends_soon_after_the_timeout_and_its_repro_replays(app, runtime):
+    report = app(SHOP, "--only", LATE_RESPONSE, "--pause", "20min")
+    assert_story_of_a_double_charge(report)
+    [failure] = report["failures"]
+    assert failure["story"]["lines"][1]["text"] == "the response is late, and checkout stops waiting after 2.0 s"
+    repro = json.loads(Path(failure["repro"]).read_text())
+    replay = json.loads(faultline(runtime, "sim", "--json", "--repro", failure["repro"], str(SHOP)).stdout)
+    assert (repro["format"], replay["trace_hash"]) == ("faultline repro 14", repro["trace_hash"])
+    assert sum(kind["succeeded"] for kind in replay["requests"]) < 100  # those of a few seconds
 
 
 @needs("native")

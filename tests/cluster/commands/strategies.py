@@ -71,6 +71,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Restart: st.builds(model.Restart, targets),
     model.Resume: st.builds(model.Resume, targets),
     model.LoseResponse: st.builds(model.LoseResponse, targets, after=st.sampled_from(PATTERNS)),
+    model.DelayResponse: st.builds(model.DelayResponse, targets, for_us=for_us, after=st.sampled_from(PATTERNS)),
     model.Wipe: st.builds(model.Wipe, targets),
     model.Latency: slows(),
     model.RandomLinkFault: st.builds(

@@ -33,7 +33,7 @@ def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.Da
         return
     text = command.canonical()
     dialect = RUN if isinstance(command, model.IncidentCommand) else LAB
-    if kind in (model.Truncate, model.Refuse, model.Action, model.LoseResponse):
+    if kind in (model.Truncate, model.Refuse, model.Action, model.LoseResponse, model.DelayResponse):
         dialect = replace(server_dialect({"db": ("n1",)}), actions=("remove",))
     assert command.verb in BY_STORED_NAME | (INCIDENT_VERBS_BY_NAME if dialect is RUN else {})
     if len(text) <= LINE_CHARS_MAX:

@@ -73,6 +73,8 @@ def test_table_has_the_documented_verbs() -> None:
         "action",
         "lose-request",
         "lose-response",
+        "lose-connection",
+        "delay-response",
     }
 
 

@@ -28,7 +28,7 @@ def test_run_above_the_rate_limit_does_not_prove_that_a_request_was_never_sent(l
     baseline = Traffic()
     for number in range(5):
         ship(baseline, f"A10{number}")
-    [cell] = baseline.plan("charged: response").cells
+    [cell] = baseline.plan("charged: response lost").cells
     traffic = Traffic(cell.fault)
     ship(traffic, "A100")
     ship(traffic, "A101")

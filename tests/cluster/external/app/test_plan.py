@@ -25,7 +25,7 @@ def trade(traffic):
     return traffic
 
 
-def test_transaction_is_one_row_and_pauses_run_last():
+def test_transaction_is_one_row_and_long_faults_run_last():
     plan = trade(Traffic()).plan()
     assert [row.name for row in plan.rows] == [
         "INSERT INTO orders VALUES (?) +1; COMMIT",
@@ -33,7 +33,8 @@ def test_transaction_is_one_row_and_pauses_run_last():
         "restart",
     ]
     columns = [cell.column for cell in plan.cells]
-    assert columns == [*["request lost", "response lost", "crash"] * 2, "crash", *["pause"] * 4]
+    quick = [*["request lost", "response lost", "crash"] * 2, "crash", "reset", "reset"]
+    assert columns == [*quick, *["response late", "pause", "pause"] * 2]
     assert (plan.request_count, plan.kind_count, plan.gaps) == (10, 2, ())
 
 
@@ -51,6 +52,35 @@ def test_second_pause_of_a_transaction_strikes_after_its_first_statement():
     assert [text for _, text in trade(Traffic(cell.fault)).struck] == [DEBIT]
 
 
+LOCK = "SELECT balance FROM accounts WHERE id = 7 FOR UPDATE"
+CREDIT = "INSERT INTO credits VALUES (7)"
+NOTE = "INSERT INTO notes VALUES (7)"
+
+
+@pytest.mark.parametrize(
+    ("statements", "resets"),
+    [
+        ([LOCK], {}),
+        ([DEBIT], {"1st": DEBIT}),
+        ([LOCK, DEBIT], {"1st": LOCK}),
+        ([LOCK, NOTE, DEBIT, LOCK, CREDIT], {"1st": LOCK, "2nd": NOTE, "3rd": DEBIT}),
+        ([DEBIT] * 9, {"1st": DEBIT}),
+    ],
+    ids=["read only", "one write", "lock", "several writes", "loop"],
+)
+def test_transaction_is_reset_after_its_first_statement_and_between_its_writes(statements, resets):
+    def run(fault=None):
+        traffic = Traffic(fault)
+        traffic.transact(*statements)
+        return traffic
+
+    struck = {}
+    for cell in run().plan().cells:
+        if cell.column == "reset":
+            [(_, struck[cell.describe().split()[-2]])] = run(cell.fault).struck
+    assert struck == resets
+
+
 def test_reads_lose_no_request_and_drivers_are_never_stopped():
     traffic = Traffic()
     traffic.call("GET", "price", reply=b"$1\r\n7\r\n")
@@ -58,7 +88,9 @@ def test_reads_lose_no_request_and_drivers_are_never_stopped():
     assert {cell.describe() for cell in traffic.plan().cells} == {
         "user to db: SET price: request lost",
         "user to db: SET price: response lost",
+        "user to db: SET price: response late",
         "worker to db: GET price: response lost",
+        "worker to db: GET price: response late",
         "worker to db: GET price: crash",
         "worker to db: GET price: pause",
         "restart of db",
@@ -66,7 +98,7 @@ def test_reads_lose_no_request_and_drivers_are_never_stopped():
 
 
 @pytest.mark.parametrize("nothing", [b"$-1\r\n", b":0\r\n"], ids=["nil", "a reply that does not look empty"])
-@pytest.mark.parametrize("column", ["response lost", "crash", "pause"])
+@pytest.mark.parametrize("column", ["response lost", "response late", "crash", "pause"])
 def test_poll_is_struck_when_it_finds_work_even_if_that_comes_later_than_in_the_baseline(nothing, column):
     def poll(traffic, empty_count):
         for _ in range(empty_count):
@@ -166,13 +198,35 @@ def test_mistyped_pattern_is_an_error_even_if_another_matches():
         trade(Traffic()).plan("respnse lost", "restart")
 
 
-@pytest.mark.parametrize(("pattern", "count"), [("db restart", 1), ("carts … crash after", 1)])
+@pytest.mark.parametrize(("pattern", "count"), [("db restart", 1), ("carts … crash after", 1), ("reset inside", 2)])
 def test_words_of_the_table_select_cells(pattern, count):
     assert len(trade(Traffic()).plan(pattern).cells) == count
 
 
-def test_every_cell_is_selected_by_its_own_name():
-    assert all(cell.is_selected_by(cell.describe()) for cell in trade(Traffic()).plan().cells)
+def test_name_of_a_cell_selects_no_other_fault():
+    traffic = trade(Traffic())
+    traffic.transact(LOCK, NOTE, DEBIT, CREDIT)
+    cells = traffic.plan().cells
+    for cell in cells:
+        selected = [each for each in cells if each.is_selected_by(cell.describe())]
+        assert cell in selected
+        # The name of a transaction's pause is the start of its second pause's.
+        assert {each.column for each in selected} == {"pause"} or selected == [cell]
+
+
+@pytest.mark.parametrize(
+    ("fault", "verbs"),
+    [
+        ("request lost", ["lose-request"]),
+        ("response lost", ["lose-response"]),
+        ("crash", ["crash"]),
+        ("pause", ["pause", "pause"]),
+        ("pause after its first statement", ["pause"]),
+    ],
+)
+def test_released_name_selects_the_same_cells(fault, verbs):
+    plan = trade(Traffic()).plan(f"worker to db: INSERT INTO orders VALUES (?) +1; COMMIT: {fault}")
+    assert [cell.fault.verb for cell in plan.cells] == verbs
 
 
 def test_kind_that_a_rate_limit_has_kept_from_the_records_is_a_gap():
@@ -200,4 +254,4 @@ def test_undecoded_traffic_is_a_gap_unless_only_leaves_it_out():
 def test_only_ignores_case_and_spacing(pattern):
     plan = trade(Traffic()).plan(pattern)
     assert [(cell.row.shapes[-1], cell.column) for cell in plan.cells] == [("DELETE FROM carts WHERE id = ?", "crash")]
-    assert plan.omitted_count == 10
+    assert plan.omitted_count == 14

@@ -26,7 +26,9 @@ def tell(pattern, work, evidence):
 
 def test_retry_is_added():
     lines = tell(
-        "charged: response", lambda traffic: ship(traffic, "A102", ["charged", "charged", "shipped"]), "A102 paid twice"
+        "charged: response lost",
+        lambda traffic: ship(traffic, "A102", ["charged", "charged", "shipped"]),
+        "A102 paid twice",
     )
     assert lines == [
         ("same", "worker to db: SADD charged A102 → OK"),
@@ -52,9 +54,31 @@ def test_order_that_the_baseline_never_reached_is_compared_with_another():
 
 def test_check_without_an_id_follows_the_victim():
     lines = tell(
-        "charged: response", lambda traffic: ship(traffic, "A102", ["charged", "charged", "shipped"]), "the total is 7"
+        "charged: response lost",
+        lambda traffic: ship(traffic, "A102", ["charged", "charged", "shipped"]),
+        "the total is 7",
     )
     assert lines[-2:] == [
         ("added", "worker to db: SADD charged A102 → OK"),
         ("same", "worker to db: SADD shipped A102 → OK"),
+    ]
+
+
+def test_transaction_that_continues_on_a_new_connection_has_no_missing_write():
+    def transfer(traffic, number):
+        traffic.transact(*(f"INSERT INTO {table} VALUES ('T10{number}')" for table in ("debits", "credits")))  # noqa: S608
+
+    baseline = Traffic()
+    for number in range(5):
+        transfer(baseline, number)
+    [cell] = baseline.plan("reset").cells
+    traffic = Traffic(cell.fault)
+    for number in range(3):
+        transfer(traffic, number)
+    traffic.query("INSERT INTO credits VALUES ('T102')")
+    story = tell_story(FILE, baseline.finish(), cell, traffic.finish("T102 has no debit"), Diagnosis("paid"))
+    assert [(line.mark, line.text) for line in story.lines] == [
+        ("same", "worker to db: INSERT INTO debits VALUES ('T102'), never committed"),
+        ("fault", "the connection is reset before the next statement"),
+        ("added", "worker to db: INSERT INTO credits VALUES ('T102'), outside any transaction"),
     ]

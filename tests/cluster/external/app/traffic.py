@@ -68,6 +68,9 @@ class Traffic:
             self._now_us += MS
             if not (reader.read_received if index % 2 else reader.read_sent)(chunk, self._now_us):
                 return
+            if reader.must_reset:
+                reader.fail(self._now_us)
+                return
 
     def _inject(self, strike):
         self.struck.append((self._now_us, strike.exchange.request.text))
@@ -84,6 +87,10 @@ class Traffic:
             tag = "BEGIN" if statement == "BEGIN" else f"{statement.split()[0]} 1"
             data += [pg("Q", statement), pg("C", tag) + pg("Z", b"T")]
         self.talk(*data, pg("Q", "COMMIT"), pg("C", "COMMIT") + READY)
+
+    def query(self, statement):
+        """Run a statement of PostgreSQL that commits by itself."""
+        self.talk(STARTUP, pg("R", bytes(4)) + READY, pg("Q", statement), pg("C", f"{statement.split()[0]} 1") + READY)
 
     def call(self, *words, reply=b"+OK\r\n", source=WORKER):
         """Send one command of Redis, and return the time of its reply."""

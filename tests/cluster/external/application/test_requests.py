@@ -27,13 +27,16 @@ def test_no_request_is_left_waiting_after_its_connection_has_closed(name, data):
     for side, chunk in chunks[: data.draw(st.integers(1, len(chunks)))]:
         mishap = data.draw(st.sampled_from(["", "", "", "aim", "garbage", "close", "fail", "stop_sending"]))
         if mishap == "aim":
-            stage.arm("crash", "…")
+            stage.arm(data.draw(st.sampled_from(["crash", "delay-response", "lose-connection"])), "…")
+        if side != CLIENT:
+            reader.release(stage.now_us)
         read = reader.read_sent if side == CLIENT else reader.read_received
         read(chunk + b"\xff?\n\n\n" if mishap == "garbage" else chunk, stage.now_us)
         stage.sleep(1)
         if mishap in ("close", "fail", "stop_sending"):
             getattr(reader, mishap)(stage.now_us)
     reader.close(stage.now_us)
+    reader.release(stage.now_us)
     assert [each for each in stage.work.stalled if each.waiting_since_us] == []
     assert all(kind.unread <= kind.failed for kind in stage.work.kinds)
 

@@ -16,6 +16,7 @@ from tests.cluster.external.app.traffic import FILE, USER, Traffic
 from tui.cli.app.commands import Commands
 from tui.cli.app.page import render_table_page
 from tui.cli.app.report import format_live_table, format_report
+from tui.cli.app.wording import list_untried
 from tui.cli.report_style import ReportStyle
 
 COMMANDS = Commands(["shop.toml"], "shop.toml", [], [])
@@ -63,8 +64,8 @@ def test_table_passes_only_if_every_cell_has_and_all_traffic_was_decoded():
 @pytest.mark.parametrize(
     ("finished_count", "reason", "code"),
     [
-        (2, "1 of 2 faults breaks a check; interrupted, so 3 of 5 faults did not run", 130),
-        (5, "1 of 5 faults breaks a check", 1),
+        (2, "1 of 2 faults breaks a check; interrupted, so 4 of 6 faults did not run", 130),
+        (6, "1 of 6 faults breaks a check", 1),
     ],
 )
 def test_interrupt_after_a_failure_is_reported_unless_every_cell_has_run(finished_count, reason, code):
@@ -96,9 +97,36 @@ def test_long_table_shows_its_failures_and_counts_its_passes():
     table = build_table(20)
     fail(table, table.cells[9])
     lines = show(table)
-    assert lines[0] == "VIOLATION  1 of 81 faults breaks a check"
+    assert lines[0] == "VIOLATION  1 of 101 faults breaks a check"
     assert sum(line.startswith("worker to db") for line in lines) == 1
     assert "19 other requests, and a restart of db: all ✓" in lines
+
+
+def test_long_table_shows_every_row_that_has_failed():
+    table = build_table(20)
+    for cell in table.cells:
+        if cell.column == "response lost":
+            fail(table, cell)
+    assert sum(line.startswith("worker to db") for line in show(table)) == 20
+    *_, rest, headline = format_live_table(table, build_style(), 22).splitlines()
+    assert (rest, headline[:2]) == ("… more rows follow in the report", "✖a")
+
+
+def test_all_six_columns_fit_beside_the_name_of_a_transaction():
+    traffic = Traffic()
+    traffic.transact("DELETE FROM carts", "INSERT INTO orders (reference, status) VALUES ('R7', 'new')")
+    table = Table(FILE, 35 * SECOND, traffic.plan())
+    table.results = dict.fromkeys(table.cells, PASSED)
+    assert show(table)[2:6] == [
+        "                                      request  response reset  crash pause",
+        "                                        lost  lost late inside after  35 s",
+        "worker to db INSERT orders +1; COMMIT    ✓     ✓    ✓     ✓      ✓     ✓",
+        "db           restart                                             ✓",
+    ]
+    assert list_untried(table)[:2] == [
+        "timeouts and leases of 35 s or more; for those, raise --pause",
+        "a crash, or a lost or late response, before a transaction's last request",
+    ]
 
 
 def test_no_two_rows_look_the_same_at_80_columns():
@@ -107,7 +135,7 @@ def test_no_two_rows_look_the_same_at_80_columns():
     assert max(map(cell_len, rows)) < 80
 
 
-@pytest.mark.parametrize("finished_count", [0, 30, 81])
+@pytest.mark.parametrize("finished_count", [0, 30, 101])
 def test_live_table_fits_the_terminal_and_keeps_its_failure(finished_count):
     table = build_table(20)
     table.results = dict.fromkeys(table.cells[:finished_count], PASSED)
