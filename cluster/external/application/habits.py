@@ -168,11 +168,11 @@ class Comparison:
             got = join_words(list(dict.fromkeys(activity.latest)), "or")
             usual = join_words(habit.statuses[:RECURRING_MIN], "or")
             when = f"when {habit.caller} ends" if has_exited else self._waited
-            return Change(f"{subject} still gets {got} {when}; without faults, it gets {usual}", has_exited)
+            return Change(f"{when}, {subject} still gets {got}; without faults, it gets {usual}", has_exited)
         has_failed_lately = activity.failed_us and activity.failed_us > self._now_us - self._baseline.trial_us
         if has_failed_lately and not habit.may_fail and not has_exited:
             subject = habit.describe() if habit.shape else f"a request of {habit.caller}"
-            return Change(f"{subject} still fails at times {self._waited}; without faults, it never does")
+            return Change(f"{self._waited}, {subject} still fails at times; without faults, it never does")
         return None
 
     def _compare_driver(self, habit: Habit) -> Change | None:

@@ -234,7 +234,9 @@ class WorkTally:
         elif self._faults.is_after(attempt.sent_us):
             kind.counts.after += 1
         kind.route = attempt.route
-        kind.has_recurred |= bool(kind.last_success_us) and self._faults.is_calm_since(kind.last_success_us)
+        # When a fault frees a lock, each request that has waited for it can get it in turn.
+        is_calm = self._faults.is_calm_since(min(kind.last_success_us, attempt.sent_us))
+        kind.has_recurred |= bool(kind.last_success_us) and is_calm
         kind.first_success_us = kind.first_success_us or now_us
         kind.last_success_us = now_us
         kind.error = ""

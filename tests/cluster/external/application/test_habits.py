@@ -105,7 +105,7 @@ def test_called_program_may_do_without_its_cache():
 @pytest.mark.parametrize("status", [302, 409, 500])
 def test_other_status_after_a_brief_recovery_is_a_change(status):
     change, _ = end(strike(order), lambda stage: order(stage, 201 if stage.since_fault_s < 4 else status))
-    assert change.startswith(f"`POST /orders` from user to api still gets {status} 96 s after the fault")
+    assert change.startswith(f"96 s after the fault, `POST /orders` from user to api still gets {status};")
 
 
 def test_other_status_that_ends_is_no_change():
@@ -140,7 +140,7 @@ def test_health_checks_do_not_stand_in_for_a_drivers_work():
         ([500, 201], ""),
         ([500], "user gave up"),
         ([201, 201, 500], "user gave up"),
-        ([302] * 9, "`POST /orders` from user to api still gets 302 when user ends"),
+        ([302] * 9, "when user ends, `POST /orders` from user to api still gets 302"),
     ],
 )
 def test_finite_driver_is_judged_without_a_long_wait(statuses, start):

@@ -133,6 +133,20 @@ def test_former_holder_may_wait_for_a_lock_that_another_table_has_taken():
     assert stage.end(drive) == ""
 
 
+def test_lock_may_pass_through_all_requests_that_have_waited_during_the_fault():
+    stage = Stage()
+    waiters = [stage.talk(b"POST /lock HTTP/1.1\r\n\r\n", source=WORKER) for _ in range(2)]
+    stage.fault()
+    for waiter in waiters:
+        waiter.read_received(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", stage.now_us)
+
+    def drive():
+        stage.http("POST /jobs", 200, source=WORKER)
+        stage.http("POST /lock", None, after_s=2, source=WORKER)
+
+    assert stage.end(drive) == ""
+
+
 def test_standby_does_not_qualify_a_pass_without_faults():
     stage = Stage()
     stage.http("POST /lock", 200)
