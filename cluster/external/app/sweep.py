@@ -30,6 +30,7 @@ from cluster.telemetry.work import Work
 WORK_US: Final[Micros] = 10 * SECOND  # a task that runs every 5 s is seen, and one request a second is enough work
 PAUSE_US: Final[Micros] = 35 * SECOND  # just over the commonest lease
 _START_COST_US: Final[Micros] = 10 * SECOND  # starting and ending a run costs about as much as this much work
+_SIMULATED_START_COST_US: Final[Micros] = 60 * SECOND  # the simulator skips the waiting, which is most of the work
 _OUTSIDE_STATE: Final = "state may lie outside {data}, where each cell would change it; move it there"
 
 
@@ -77,6 +78,7 @@ class TableSweep:
         self._save = save
         self._on_change = on_change
         self._examples: dict[Failure, Run] = {}
+        self._start_cost_us = _START_COST_US
         self._cells_began_s = 0.0
         self._last_result_s = 0.0
         self.table = Table(runner.file, options.pause_us)
@@ -166,6 +168,8 @@ class TableSweep:
         self.activity = ""
         self._on_change(self)
         self._cells_began_s = time.monotonic()
+        if baseline.outcome:
+            self._start_cost_us = _SIMULATED_START_COST_US
 
         def plan_chunk(cell: Cell) -> Chunk:
             return partial(_try_cell, self._runner, replace(cell.fault, baseline=habits)), 0, 0
@@ -220,15 +224,14 @@ class TableSweep:
         The baseline is no guide, because it has the machine to itself, and never waits for a recovery.
         """
         finished = list(self.table.results)
-        remaining_us = sum(map(_estimate_cost_us, self.table.cells[len(finished) :]))
+        remaining_us = sum(map(self._estimate_cost_us, self.table.cells[len(finished) :]))
         if len(finished) < workers:
             return None
         spent_s = self._last_result_s - self._cells_began_s
-        return spent_s * remaining_us / sum(map(_estimate_cost_us, finished))
+        return spent_s * remaining_us / sum(map(self._estimate_cost_us, finished))
 
-
-def _estimate_cost_us(cell: Cell) -> Micros:
-    return cell.fault.work_us + _START_COST_US
+    def _estimate_cost_us(self, cell: Cell) -> Micros:
+        return cell.fault.work_us + self._start_cost_us
 
 
 def _try_cell(runner: Runner, fault: Fault, _seed: int) -> Trial:
