@@ -95,6 +95,6 @@ def list_untried(table: Table) -> list[str]:
     if any(cell.column in (Column.RESPONSE_LATE, Column.PAUSE) for cell in table.cells):
         untried.append(f"timeouts and leases of {format_length(table.pause_us)} or more; for those, raise --pause")
     if any(cell.is_inside for cell in table.cells):
-        untried.append("a crash, or a lost or late response, before a transaction's last request")
+        untried.append("a crash or a lost or late response in the middle of a transaction")
     untried.append("other occurrences of a request, and several faults at once, which `faultline sim` tries")
     return untried

@@ -125,7 +125,7 @@ def test_all_six_columns_fit_beside_the_name_of_a_transaction():
     ]
     assert list_untried(table)[:2] == [
         "timeouts and leases of 35 s or more; for those, raise --pause",
-        "a crash, or a lost or late response, before a transaction's last request",
+        "a crash or a lost or late response in the middle of a transaction",
     ]
 
 
