@@ -42,7 +42,8 @@ def _build_tables(variant):
     tables = {}
     server = {"depends_on": ["store"]}
     if variant.store in POSTGRES_STORES:
-        tables["server.store"] = {"preset": "postgres"}
+        # Each timeout of a standby leaves a session that waits for the lock. They would soon take every connection.
+        tables["server.store"] = {"preset": "postgres", "extra_args": ["-c", "client_connection_check_interval=20s"]}
         tables["setup.schema"] = run("schema", "{store.client}") | server
         server = {"depends_on": ["schema"]}
     elif variant.store == "redis":
