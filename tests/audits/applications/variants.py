@@ -112,10 +112,16 @@ def choose_quick_variants():
     chosen = []
     covered = set()
     for reaction in REACTIONS:
-        best = max(list_variants_with(reaction), key=lambda variant: len(_list_traits(variant) - covered))
+        candidates = filter(_is_affordable, list_variants_with(reaction))
+        best = max(candidates, key=lambda variant: len(_list_traits(variant) - covered))
         chosen.append(best)
         covered |= _list_traits(best)
     return chosen
+
+
+def _is_affordable(variant):
+    """Each cell starts PostgreSQL anew, so it gets only the shape with the fewest cells."""
+    return variant.store not in POSTGRES_STORES or variant.shape == "direct"
 
 
 def _list_traits(variant):
