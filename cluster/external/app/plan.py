@@ -49,6 +49,7 @@ _TAIL_MIN_US: Final[Micros] = SECOND  # the ending adds two more seconds of work
 # early, so the run is short.
 _OCCURRENCE_INDEX: Final = 2
 _RESTART_AFTER_US: Final[Micros] = 2 * SECOND  # from the first request, by when a server has data to lose
+_AFTER_RESPONSE_US: Final[Micros] = MS  # by when a simulated caller has read it
 _IDLE_REPLIES_MAX: Final = 3  # a poll has one or two ways to find nothing
 
 
@@ -312,16 +313,22 @@ class _Planner:
         for server in self._servers.values():
             if server.group in called and not server.is_driver:
                 first_servers.setdefault(server.group, server)
-        at_us = self._choose_restart_us()
         for server in first_servers.values():
+            at_us = self._choose_restart_us(server.node)
             fault = Fault(verb="crash", targets=(server.node,), at_us=at_us, for_us=_DOWN_US, tail_us=self._tail_us)
             yield Cell(row=Row(caller="", target=server.name, label="restart"), column=Column.CRASH, fault=fault)
 
-    def _choose_restart_us(self) -> Micros:
+    def _choose_restart_us(self, node: NodeId) -> Micros:
+        """Prefer the moment after the server has confirmed a write, which it may so far have only in memory."""
         if not self._work:
             return _RESTART_AFTER_US
         middle_us = self._work[len(self._work) // 2].sent_us  # a quick suite has ended before the usual time
-        return min(middle_us, self._work[0].sent_us + _RESTART_AFTER_US) - self._baseline.began_us
+        at_us = min(middle_us, self._work[0].sent_us + _RESTART_AFTER_US)
+        writes = (unit for unit in self._work if unit.target == node and unit.may_write and unit.is_answered)
+        times_us = [unit.last.ended_us + _AFTER_RESPONSE_US for unit in writes]
+        # A server that is only written to at the start would be restarted before it has done anything else.
+        near_us = [time_us for time_us in times_us if abs(time_us - at_us) <= _RESTART_AFTER_US // 2]
+        return min(near_us, key=lambda time_us: abs(time_us - at_us), default=at_us) - self._baseline.began_us
 
     def list_gaps(self) -> list[Gap]:
         return list(dict.fromkeys([*self._list_unseen_traffic(), *self._list_units_without_row()]))

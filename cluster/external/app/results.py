@@ -28,6 +28,7 @@ class CellResult(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         exited: The drivers that the fault has made exit, and that were restarted.
         dropped: The kinds of request that a cell which has passed no longer sends.
+        is_changed: Whether the `reason` is that the cell has ended unlike the baseline.
     """
 
     state: Literal["pass", "fail", "unknown"]
@@ -35,6 +36,7 @@ class CellResult(msgspec.Struct, frozen=True, kw_only=True):
     reason: str = ""
     exited: tuple[str, ...] = ()
     dropped: tuple[str, ...] = ()
+    is_changed: bool = False
     notes: tuple[str, ...] = ()
 
 
@@ -87,7 +89,8 @@ def judge_run(file: ServerFile, run: Run) -> CellResult:
         reason = _doubt_recovery(run)
     result = run.records.result
     if reason or result.work is None:
-        return CellResult(state="unknown", reason=reason, exited=exited, notes=result.notes)
+        is_changed = result.work is not None and reason == result.work.change
+        return CellResult(state="unknown", reason=reason, exited=exited, is_changed=is_changed, notes=result.notes)
     return CellResult(state="pass", exited=exited, dropped=result.work.dropped, notes=result.notes)
 
 

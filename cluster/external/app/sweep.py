@@ -163,7 +163,8 @@ class TableSweep:
     def _fill(self, baseline: Run) -> None:
         table = self.table
         work = baseline.records.result.work or Work()
-        habits = learn_habits(table.file.servers, work, baseline.began_us, baseline.ended_us)
+        finished = _list_finished_drivers(table.file, baseline)
+        habits = learn_habits(table.file.servers, work, baseline.began_us, baseline.ended_us, finished)
         table.silences = list_silent_workers(table.file.servers, work, baseline.ended_us)
         self.activity = ""
         self._on_change(self)
@@ -232,6 +233,14 @@ class TableSweep:
 
     def _estimate_cost_us(self, cell: Cell) -> Micros:
         return cell.fault.work_us + self._start_cost_us
+
+
+def _list_finished_drivers(file: ServerFile, baseline: Run) -> set[str]:
+    """Return the tables of the drivers that have ended by themselves, and for good."""
+    stopped = {stop.node for stop in baseline.records.driver_stops}
+    drivers = [server for server in file.servers if server.is_driver]
+    running = {server.group for server in drivers if server.node in stopped or server.on_exit == "restart"}
+    return {server.group for server in drivers} - running
 
 
 def _try_cell(runner: Runner, fault: Fault, _seed: int) -> Trial:

@@ -109,6 +109,9 @@ class Table:
         if vacuity := self._explain_lack_of_rows(self.plan):
             return RunVerdict(Verdict.VACUOUS, vacuity)
         if unknown := self.list_cells("unknown"):
+            if all(self.results[cell].is_changed for cell in unknown):
+                reason = f"after {len(unknown):,} of {faults}, the application was not seen to work as before"
+                return RunVerdict(Verdict.UNKNOWN, reason)
             verb = "has" if len(unknown) == 1 else "have"
             return RunVerdict(Verdict.UNKNOWN, f"no check failed, but {len(unknown):,} of {faults} {verb} no result")
         if self.plan.gaps:
@@ -118,8 +121,11 @@ class Table:
                 f"no check failed in {faults}, but the traffic from {route} was not tried; "
                 "to test only the rest, select it with --only",
             )
-        harm = "breaks a check" if self.file.checks else "causes a crash or a lasting outage"
-        return RunVerdict(Verdict.PASS, f"{faults} tried, and none {harm}")
+        harm = "breaks a check" if self.file.checks else "stops the application"
+        reason = f"{faults} tried, and none {harm}"
+        if dropping_count := sum(bool(result.dropped) for result in self.results.values()):
+            reason += f", but after {dropping_count:,} it no longer sends every kind of request"
+        return RunVerdict(Verdict.PASS, reason)
 
     def _explain_lack_of_rows(self, plan: Plan) -> str:
         if plan.kind_count and plan.cells:

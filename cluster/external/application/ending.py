@@ -113,7 +113,7 @@ class Ending:
         if change := comparison.find_change():
             self.change = change.text
         else:
-            self.dropped = tuple(comparison.list_dropped())
+            self.dropped = tuple(habit.describe() for habit in comparison.list_dropped())
 
     def _assess(self, runtime: Runtime, work: Work) -> Recovery:
         return Recovery(
@@ -140,7 +140,10 @@ class Ending:
             return ""
         change = comparison.find_change()
         is_on_trial = self._faults.to_lab_us(runtime.now_us()) < self._faults.healed_us + trial_us
-        must_wait = not change.is_final if change else bool(trial_us) and is_on_trial
+        if change:
+            must_wait = not change.is_final
+        else:
+            must_wait = bool(trial_us) and (is_on_trial or comparison.may_resume_dropped)
         return "waiting for the application to work as it did without faults" if must_wait else ""
 
     def _find_stopped(self, runtime: Runtime, work: Work) -> str:

@@ -17,13 +17,16 @@ For example, a worker's thread dies at its first error, while its process stays 
     7 s        The driver's orders still succeed, but the worker has been silent for 6 s. It may only be backing off.
     91 s       It has had as long as any application gets to recover. The cell proves nothing.
 
-If only one kind of request has stopped, such as that to a cache, the cell still passes, and `list_dropped` names it.
+If only one kind of request stays away for that long, such as that to a cache, the cell still passes, and `list_dropped`
+names it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Sequence
 from typing import Final, NamedTuple
+
+from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
 from cluster.external.application.faults import FaultHistory
@@ -47,8 +50,10 @@ class Change(NamedTuple):
 # ---- the baseline ---------------------------------------------------------------------------------------------------
 
 
-def learn_habits(servers: Sequence[Server], work: Work, began_us: Micros, ended_us: Micros) -> Baseline:
-    """Describe a run without faults, whose drivers have worked from `began_us` until `ended_us` at the latest."""
+def learn_habits(
+    servers: Sequence[Server], work: Work, began_us: Micros, ended_us: Micros, finished: Container[str] = ()
+) -> Baseline:
+    """Describe a run without faults. The drivers in `finished` have ended by themselves, before `ended_us`."""
     drivers = {server.group for server in servers if server.is_driver and not server.is_suite}
     has_suite = any(server.is_suite for server in servers)
     if has_suite and not drivers:  # a cell stops the suite, so nothing works afterwards
@@ -61,6 +66,8 @@ def learn_habits(servers: Sequence[Server], work: Work, began_us: Micros, ended_
         if has_suite and not is_driver:
             continue
         habit = _learn(activity, driven_us, ended_us, is_driver=is_driver, has_drivers=bool(drivers))
+        if activity.caller in finished:  # perhaps only just before the end
+            habit = replace(habit, is_endless=False)
         is_judged_table = is_driver or (activity.caller in workers and (habit.is_steady or habit.is_endless))
         is_judged = habit.is_steady if habit.shape else is_judged_table
         if is_judged:
@@ -139,7 +146,8 @@ class Comparison:
         self._activities = {(each.caller, each.target, each.shape): each for each in work.activities}
         self._drivers = {habit.caller for habit in baseline.habits if habit.is_driver}
         self._driven_us = _find_driven_us(work.activities, self._drivers, now_us)
-        self._waited = f"{(faults.to_lab_us(now_us) - faults.healed_us) // SECOND} s after the fault"
+        waited_s = (faults.to_lab_us(now_us) - faults.healed_us) // SECOND
+        self._waited = f"{waited_s - waited_s % 10} s after the fault"  # so that similar cells share one reason
 
     def _find_activity(self, habit: Habit) -> Activity:
         return self._activities.get((habit.caller, habit.target, habit.shape)) or Activity(caller=habit.caller)
@@ -172,7 +180,8 @@ class Comparison:
         has_failed_lately = activity.failed_us and activity.failed_us > self._now_us - self._baseline.trial_us
         if has_failed_lately and not habit.may_fail and not has_exited:
             subject = habit.describe() if habit.shape else f"a request of {habit.caller}"
-            return Change(f"{self._waited}, {subject} still fails at times; without faults, it never does")
+            got = join_words([each for each in activity.statuses if each not in habit.statuses], "or") or "errors"
+            return Change(f"{self._waited}, {subject} still gets {got} at times; without faults, it never fails")
         return None
 
     def _compare_driver(self, habit: Habit) -> Change | None:
@@ -190,8 +199,9 @@ class Comparison:
         if is_cut_short and has_ended_badly:
             lack = f"{name} gave up before it had sent its usual {habit.tries:,} requests, so recovery is untested"
             return Change(f"{lack}; let it continue after an error", has_exited)
-        has_anything_worked = any(self._is_after_fault(each.successes) for each in self._activities.values())
-        if habit.is_endless and not has_anything_worked:
+        workers = (each for each in self._activities.values() if each.caller not in self._drivers)
+        has_seen_life = has_recovered or any(self._is_after_fault(each.tries) for each in workers)
+        if habit.is_endless and not has_seen_life:
             return Change(f"{name} had finished when the fault ended, and no request succeeded after that")
         return None
 
@@ -212,7 +222,7 @@ class Comparison:
         if has_exited:
             state = "has exited"
         elif activity.tries.last_us >= self._now_us - habit.rest_us:
-            state = f"sends requests, but still gets no work done {self._waited}"
+            state = f"sends requests {self._waited}, but they only fail or find nothing to do"
         else:
             state = f"is still silent {self._waited}"
         return Change(f"{name} {state}; without faults, it works to the end")
@@ -225,24 +235,32 @@ class Comparison:
         return [each for each in others if (each.target, each.shape) in kinds]
 
     def _keeps_habit(self, habit: Habit, activity: Activity) -> bool:
-        is_driven = self._driven_us >= self._now_us - habit.rest_us
-        if habit.is_steady and is_driven:
+        if habit.is_steady and self._is_driven(habit):
             has_worked_lately = activity.successes.last_us >= self._driven_us - habit.rest_us
             return has_worked_lately and self._is_after_fault(activity.successes)
         # Once the drivers have finished, a correct worker may find nothing more to do.
         until_us = self._now_us if habit.is_endless else self._driven_us
         return activity.tries.last_us >= until_us - habit.rest_us
 
-    def list_dropped(self) -> list[str]:
-        """Name the steady kinds of request that are no longer sent, although the drivers are still at work."""
+    def _is_driven(self, habit: Habit) -> bool:
+        return self._driven_us >= self._now_us - habit.rest_us
+
+    # ---- single kinds of request ------------------------------------------------------------------------------------
+
+    @property
+    def may_resume_dropped(self) -> bool:
+        """Whether a dropped kind of request can still come back, as after a backoff."""
+        return any(map(self._is_driven, self.list_dropped()))
+
+    def list_dropped(self) -> list[Habit]:
+        """Return the steady kinds of request that have stopped, although the drivers went on."""
         dropped = []
         for habit in self._baseline.habits:
-            is_driven = self._driven_us >= self._now_us - habit.rest_us
-            if not habit.shape or not is_driven or habit.caller in self._finished:
+            if not habit.shape or habit.caller in self._finished:
                 continue
             if habit.is_driver and not habit.is_endless:
                 continue
             activities = (self._find_activity(habit), *self._list_substitutes(habit))
             if all(each.tries.last_us < self._driven_us - habit.rest_us for each in activities):
-                dropped.append(habit.describe())
+                dropped.append(habit)
         return dropped

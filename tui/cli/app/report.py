@@ -176,6 +176,8 @@ class _Report:
         table = self._table
         for remark in wording.list_remarks_on_passes(table):
             yield PASSED + REMARK, remark
+        if advice := wording.advise_on_changes(table):
+            yield "hint", advice
         for remark in table.remarks:
             yield "note", remark
         for cell, result in table.results.items() if has_details else ():

@@ -62,8 +62,14 @@ def list_remarks_on_passes(table: Table) -> list[str]:
         remarks.append(f"the fault made {join_words(drivers, 'or')} exit, and it was restarted")
     if kinds := list(dict.fromkeys(kind for result in results for kind in result.dropped)):
         others = f" (and {format_count(len(kinds) - 1, 'other kind')})" if kinds[1:] else ""
-        remarks.append(f"{kinds[0]}{others} was no longer sent when the run ended, but the rest worked as before")
+        remarks.append(f"{kinds[0]}{others} stopped for the rest of the run; unless it is optional, that is a bug")
     return remarks
+
+
+def advise_on_changes(table: Table) -> str:
+    if not any(result.is_changed for result in table.results.values()):
+        return ""
+    return "to turn a ? into a failure with a story and a repro, add a check that misses the work that was not done"
 
 
 def list_silences(table: Table) -> list[str]:

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from cluster.core.types import SECOND
+from cluster.core.types import MS, SECOND
 from cluster.external.app.plan import build_plan
 from cluster.external.app.runs import Fault
 from cluster.telemetry.traffic import RequestsLogged
@@ -255,3 +255,12 @@ def test_only_ignores_case_and_spacing(pattern):
     plan = trade(Traffic()).plan(pattern)
     assert [(cell.row.shapes[-1], cell.column) for cell in plan.cells] == [("DELETE FROM carts WHERE id = ?", "crash")]
     assert plan.omitted_count == 14
+
+
+def test_server_is_restarted_just_after_it_has_confirmed_a_write():
+    traffic = Traffic()
+    traffic.call("GET", "price")
+    confirmed_us = traffic.call("RPUSH", "orders", "A100")
+    for _ in range(5):
+        traffic.call("GET", "price")
+    assert find_cell(traffic.plan(), "restart of db").fault.at_us == confirmed_us + MS - SECOND

@@ -45,7 +45,7 @@ def test_driver_that_exits_with_an_error_passes_only_if_the_file_has_a_check(fil
 
 def test_cell_that_ends_unlike_the_baseline_proves_nothing():
     run = build_run([RECOVERED], change="worker is still silent")
-    assert judge_run(FILE, run) == CellResult(state="unknown", reason="worker is still silent")
+    assert judge_run(FILE, run) == CellResult(state="unknown", reason="worker is still silent", is_changed=True)
 
 
 def sweep(doubt):

@@ -61,7 +61,7 @@ def test_cell_that_works_as_before_ends_after_half_the_baseline():
 
 def test_worker_that_stays_silent_is_a_change():
     change, waited_s = end(strike(work), order)
-    assert change.startswith("worker is still silent 96 s after the fault")
+    assert change.startswith("worker is still silent 90 s after the fault")
     assert waited_s >= 96
 
 
@@ -76,7 +76,7 @@ def test_worker_may_back_off_for_a_minute():
 
 def test_worker_that_only_finds_nothing_while_orders_arrive_is_a_change():
     change, _ = end(strike(work), lambda stage: (order(stage), poll(stage, 204)))
-    assert change.startswith("worker sends requests, but still gets no work done")
+    assert change.startswith("worker sends requests 90 s after the fault, but they only fail or find nothing")
 
 
 def test_worker_of_another_table_may_take_over():
@@ -92,20 +92,21 @@ def test_worker_must_poll_on_after_the_driver_has_finished(still_polls, is_chang
     assert change.startswith("worker is still silent") == is_changed
 
 
-def test_called_program_may_do_without_its_cache():
+@pytest.mark.parametrize(("back_s", "dropped"), [(60, ()), (1_000, ("`GET /cache` from api to standby",))])
+def test_called_program_may_do_without_its_cache(back_s, dropped):
     def serve(stage):
         order(stage)
         stage.http("GET /cache", 200, source=API, target=STANDBY)
 
     stage = strike(serve)
-    assert end(stage, order) in [("", 6), ("", 7)]
-    assert stage.ending.dropped == ("`GET /cache` from api to standby",)
+    change, waited_s = end(stage, lambda stage: serve(stage) if stage.since_fault_s > back_s else order(stage))
+    assert (change, stage.ending.dropped, waited_s < 90) == ("", dropped, not dropped)
 
 
 @pytest.mark.parametrize("status", [302, 409, 500])
 def test_other_status_after_a_brief_recovery_is_a_change(status):
     change, _ = end(strike(order), lambda stage: order(stage, 201 if stage.since_fault_s < 4 else status))
-    assert change.startswith(f"96 s after the fault, `POST /orders` from user to api still gets {status};")
+    assert change.startswith(f"90 s after the fault, `POST /orders` from user to api still gets {status};")
 
 
 def test_other_status_that_ends_is_no_change():
@@ -115,7 +116,7 @@ def test_other_status_that_ends_is_no_change():
 @pytest.mark.parametrize(("status", "is_changed"), [(404, False), (500, True)])
 def test_usual_status_may_alternate_with_a_refusal_but_not_with_a_failure(status, is_changed):
     change, _ = end(strike(order), lambda stage: (order(stage), order(stage, status)))
-    assert ("still fails at times" in change) == is_changed
+    assert ("still gets 500 at times" in change) == is_changed
     assert bool(change) == is_changed
 
 
