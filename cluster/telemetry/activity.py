@@ -63,6 +63,7 @@ class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         rest_us: The longest silence that is still normal.
         is_steady: Whether it kept succeeding for as long as the drivers did.
         is_endless: Whether it would go on by itself, as a driver's loop or a worker's polling does.
+        exits: Whether it is a driver's that ends by itself.
         statuses, may_fail: Those that it got, and whether any was a failure. Only a driver's are compared.
     """
 
@@ -75,6 +76,7 @@ class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     rest_us: Micros = 0
     is_steady: bool = False
     is_endless: bool = False
+    exits: bool = False
     statuses: tuple[str, ...] = ()
     may_fail: bool = False
 

@@ -67,7 +67,7 @@ def learn_habits(
             continue
         habit = _learn(activity, driven_us, ended_us, is_driver=is_driver, has_drivers=bool(drivers))
         if activity.caller in finished:  # perhaps only just before the end
-            habit = replace(habit, is_endless=False)
+            habit = replace(habit, is_endless=False, exits=True)
         is_judged_table = is_driver or (activity.caller in workers and (habit.is_steady or habit.is_endless))
         is_judged = habit.is_steady if habit.shape else is_judged_table
         if is_judged:
@@ -189,7 +189,7 @@ class Comparison:
         name = habit.caller
         has_exited = name in self._finished
         has_recovered = self._is_after_fault(activity.successes)
-        if habit.is_endless and not has_exited:
+        if (habit.is_endless or habit.exits) and not has_exited:
             if has_recovered and activity.successes.last_us >= self._now_us - habit.rest_us:
                 return None
             return Change(f"no request of {name} succeeds any more, even {self._waited}")

@@ -31,13 +31,13 @@ def play(stage, act, rounds):
         stage.sleep(0.5)
 
 
-def learn(act, then=None):
+def learn(act, then=None, finished=()):
     """With `then`, the driver finishes halfway, and that is what the other programs go on to do."""
     stage = Stage()
     began_us = stage.now_us
     play(stage, act, BASELINE_ROUNDS // 2)
     play(stage, then or act, BASELINE_ROUNDS // 2)
-    return learn_habits(stage.servers, stage.work, began_us, stage.now_us)
+    return learn_habits(stage.servers, stage.work, began_us, stage.now_us, finished)
 
 
 def strike(act, baseline=None):
@@ -152,6 +152,14 @@ def test_finite_driver_is_judged_without_a_long_wait(statuses, start):
     change, waited_s = end(stage, lambda stage: None)
     assert (change[: len(start)], bool(change)) == (start, bool(start))
     assert waited_s <= 7
+
+
+@pytest.mark.parametrize(("finished", "is_changed"), [({"user"}, True), ((), False)])
+def test_silent_driver_is_stuck_if_it_exits_without_faults(finished, is_changed):
+    stage = strike(order, learn(order, then=lambda stage: None, finished=finished))
+    order(stage)
+    change, _ = end(stage, lambda stage: None)
+    assert change.startswith("no request of user succeeds any more") == is_changed
 
 
 @pytest.mark.parametrize(("rounds", "silent"), [(6, [("worker", 9)]), (1, []), (BASELINE_ROUNDS, [])])
