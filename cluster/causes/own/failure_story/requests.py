@@ -21,6 +21,7 @@ from cluster.causes.own.failure_story.request_remarks import describe_coverage, 
 from cluster.causes.own.failure_story.request_wording import SLOW_US, describe_exchange, describe_fate
 from cluster.causes.own.failure_story.suspects import Fault
 from cluster.core.types import MS, Micros
+from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.traffic import RequestRecord
 from cluster.text.phrases import format_count
 
@@ -36,6 +37,9 @@ class RequestStory:
         self._requests = sorted(records.requests.values(), key=lambda each: each.id)
         self.trail = find_trail(evidence, self._requests)
         self.choice = RequestChoice(self._requests, self.trail)
+        faults = (event for event in records.context if isinstance(event, FaultBegan))
+        delays_us = {fault.at_us for fault in faults if fault.kind == "delay-response"}
+        self._held_us = {each.request: each.at_us for each in records.crashes if each.at_us in delays_us}
 
     def describe_named(self) -> list[StoryLine]:
         """Describe the requests with the check's ID. Each line's period begins at the previous one."""
@@ -93,8 +97,9 @@ class RequestStory:
         is_commit_shown = request.fate == "committed" and any(each.id == request.settled_by for each in shown)
         if not is_commit_shown and (fate := describe_fate(request)):
             text += f", {fate}"
+        responded_us = self._held_us.get(request.id, request.ended_us)  # a delay begins once the result is decided
         return StoryLine(
-            at_us=request.ended_us if has_waited and not has_led_on else request.sent_us,
+            at_us=responded_us if has_waited and not has_led_on else request.sent_us,
             kind="request",
             nodes=(request.source, request.target),
             text=f"{self._name(request.source)} to {self._name(request.target)}: {text}",

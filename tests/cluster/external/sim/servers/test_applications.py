@@ -207,6 +207,14 @@ def test_lost_response_has_taken_effect_and_its_values_are_stored_only_if_allowe
     assert [line.request.loss for line in story.lines if line.request] == ["response", ""]
 
 
+def test_late_response_is_listed_before_its_delay_and_the_retry():
+    story = run_story(EXAMPLES_DIR / "shop.toml", "at 0.5 delay-response checkout after POST /charges", for_s=3)
+    order = re.fullmatch(r"order (A\d+) was charged 2 times", story.headline)[1]
+    request = f'checkout to payments: POST /charges {{"order": "{order}"}} → 201 Created'
+    delay = "the response to checkout is held back for 2.0 s"
+    assert [line.text for line in story.lines[:-1]] == [f"{request} after 2.0 s, never read", delay, request]
+
+
 def test_scripted_fault_whose_request_never_comes_makes_the_run_vacuous(run):
     text = (EXAMPLES_DIR / "shop.toml").read_text().replace("{dir}", str(EXAMPLES_DIR))
     outcome = run(text, "at 0.5 crash checkout after COMMIT")
