@@ -28,9 +28,10 @@ class Outcome(StrEnum):
     UNDECIDED = "broken, but only UNKNOWN"
     MISSED = "broken, but passes"
     MISJUDGED = "broken, but rejected for another reason"
+    CELL_MISSED = "broken, but passes a cell that stops it"
 
 
-ERRORS = (Outcome.FALSE_ALARM, Outcome.MISSED, Outcome.MISJUDGED)
+ERRORS = (Outcome.FALSE_ALARM, Outcome.MISSED, Outcome.MISJUDGED, Outcome.CELL_MISSED)
 
 
 @dataclass(frozen=True)
@@ -47,6 +48,8 @@ class Judgement:
             return Outcome.PASSED if verdict == "pass" else Outcome.FALSE_ALARM
         if verdict == "pass":
             return Outcome.MISSED
+        if self._list_missed_cells():  # another cell's mark would hide these
+            return Outcome.CELL_MISSED
         if verdict == "unknown" and self._list_cells("unknown"):
             return Outcome.UNDECIDED
         # Every variant works without faults, and none has both kinds of harm.
@@ -57,13 +60,25 @@ class Judgement:
     def _list_cells(self, *results):
         return [cell for cell in self.report.get("cells", ()) if cell["result"] in results]
 
+    def _list_missed_cells(self):
+        if self.variant.harm is not Harm.OUTAGE:
+            return []
+        return [cell for cell in self._list_cells("pass") if _loses_charge(cell)]
+
     def __str__(self):
         lines = [f"{self.variant} ({self.variant.harm}): {self.outcome}"]
         lines.append(f"{self.report['verdict']}: {self.report['reason']}")
-        for cell in self._list_cells("fail", "unknown")[:_CELLS_SHOWN_MAX]:
-            detail = cell["reason"] or ", ".join(cell["failed_checks"])
+        cells = self._list_missed_cells() or self._list_cells("fail", "unknown")
+        for cell in cells[:_CELLS_SHOWN_MAX]:
+            detail = cell["reason"] or ", ".join(cell["failed_checks"]) or cell["result"]
             lines.append(f"{cell['name']}: {detail}")
         return "\n  ".join(lines)
+
+
+def _loses_charge(cell):
+    """Such a fault always sets off the variant's reaction."""
+    is_charge = any("charge" in shape for shape in cell["shapes"])
+    return is_charge and cell["fault"] in ("request lost", "response lost")
 
 
 def run_table(variant, folder, launcher=LAUNCHER, options=()):

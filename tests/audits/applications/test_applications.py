@@ -30,17 +30,18 @@ def is_wrong(judgement):
     return judgement.outcome in ERRORS
 
 
-def build_report(verdict, result=None, failed_checks=()):
-    cell = {"name": "restart of store", "result": result, "reason": "", "failed_checks": failed_checks}
-    return {"verdict": verdict, "reason": "", "cells": [cell] if result else []}
+def build_report(verdict, *results, failed_checks=()):
+    cell = {"shapes": ["POST /charge"], "fault": "response lost", "failed_checks": failed_checks}
+    return {"verdict": verdict, "cells": [cell | {"result": result} for result in results]}
 
 
 # The report that a planted product gives for every variant, and the harms for which that is wrong.
 PLANTED = {
     "passes everything": (build_report("pass", "pass"), {Harm.DATA, Harm.OUTAGE}),
     "decides nothing": (build_report("unknown", "unknown"), {Harm.NONE, Harm.DATA}),
-    "always blames the data": (build_report("violation", "fail", [CHECK]), {Harm.NONE, Harm.OUTAGE}),
-    "never sees a recovery": (build_report("violation", "fail", ["recovery"]), {Harm.NONE, Harm.DATA}),
+    "always blames the data": (build_report("violation", "fail", failed_checks=[CHECK]), {Harm.NONE, Harm.OUTAGE}),
+    "never sees a recovery": (build_report("violation", "fail"), {Harm.NONE, Harm.DATA}),
+    "doubts only another cell": (build_report("unknown", "pass", "unknown"), set(Harm)),
     "fails the baseline": (build_report("violation"), set(Harm)),
     "doubts the baseline": (build_report("unknown"), set(Harm)),
     "sees no work": (build_report("vacuous"), set(Harm)),
