@@ -16,6 +16,7 @@ from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import UnexpectedExit
 from cluster.telemetry.verdict import Verdict
+from cluster.telemetry.work import Work
 from cluster.text.phrases import join_words
 
 _LATER_STOP_US: Final[Micros] = 271 * MS  # irregular, so that it falls into another part of a driver's loop
@@ -72,6 +73,7 @@ def judge_run(file: ServerFile, run: Run) -> CellResult:
         if violated:
             reason += f", but {display_check(violated[0])} failed even so"
         return CellResult(state="unknown", reason=reason)
+    work = run.records.result.work
     exited = _list_exited_drivers(file, run)
     blamed_on_stop = _list_blamed_on_stop(run)
     if checks := tuple(check for check in violated if check not in blamed_on_stop):
@@ -82,16 +84,17 @@ def judge_run(file: ServerFile, run: Run) -> CellResult:
             "let the driver catch its stop signal, and finish its work"
         )
     elif run.verdict is not Verdict.PASS and not (run.verdict is Verdict.VIOLATION and violated):
-        reason = run.reason
+        # A driver that exits at every error looks broken itself, if the fault has broken the application.
+        reason = (work and work.change) or run.reason
     elif exited and not file.checks:
         reason = f"{join_words(exited)} exited with an error, and the file has no check that could judge the result"
     else:
-        reason = _doubt_recovery(run)
-    result = run.records.result
-    if reason or result.work is None:
-        is_changed = result.work is not None and reason == result.work.change
-        return CellResult(state="unknown", reason=reason, exited=exited, is_changed=is_changed, notes=result.notes)
-    return CellResult(state="pass", exited=exited, dropped=result.work.dropped, notes=result.notes)
+        reason = _doubt_recovery(work)
+    notes = run.records.result.notes
+    if reason or work is None:
+        is_changed = work is not None and reason == work.change
+        return CellResult(state="unknown", reason=reason, exited=exited, is_changed=is_changed, notes=notes)
+    return CellResult(state="pass", exited=exited, dropped=work.dropped, notes=notes)
 
 
 def _list_exited_drivers(file: ServerFile, run: Run) -> tuple[str, ...]:
@@ -118,9 +121,8 @@ def _list_blamed_on_stop(run: Run) -> list[str]:
     return checks
 
 
-def _doubt_recovery(run: Run) -> str:
+def _doubt_recovery(work: Work | None) -> str:
     """An application that has stopped working passes most checks."""
-    work = run.records.result.work
     if work is None:
         return "the run ended before the final checks"
     return work.change or work.doubt

@@ -188,25 +188,26 @@ class Comparison:
         activity = self._find_activity(habit)
         name = habit.caller
         has_exited = name in self._finished
-        has_recovered = self._is_after_fault(activity.successes)
         if (habit.is_endless or habit.exits) and not has_exited:
-            if has_recovered and activity.successes.last_us >= self._now_us - habit.rest_us:
+            if self._has_outlasted_trial(activity.successes, self._now_us - habit.rest_us):
                 return None
             return Change(f"no request of {name} succeeds any more, even {self._waited}")
         # A driver may work for a fixed time, or send a fixed number of requests.
         is_cut_short = activity.tries.count < habit.tries and activity.tries.span_us < habit.span_us
-        has_ended_badly = not has_recovered or not set(activity.latest[-1:]).issubset(habit.statuses)
-        if is_cut_short and has_ended_badly:
+        has_recovered = bool(activity.latest) and activity.latest[-1] in habit.statuses
+        if is_cut_short and not has_recovered:
             lack = f"{name} gave up before it had sent its usual {habit.tries:,} requests, so recovery is untested"
             return Change(f"{lack}; let it continue after an error", has_exited)
         workers = (each for each in self._activities.values() if each.caller not in self._drivers)
-        has_seen_life = has_recovered or any(self._is_after_fault(each.tries) for each in workers)
+        has_seen_life = activity.latest or any(self._faults.is_after(each.tries.last_us) for each in workers)
         if habit.is_endless and not has_seen_life:
             return Change(f"{name} had finished when the fault ended, and no request succeeded after that")
         return None
 
-    def _is_after_fault(self, pace: Pace) -> bool:
-        return bool(pace.count) and self._faults.is_after(pace.last_us)
+    def _has_outlasted_trial(self, pace: Pace, since_us: Micros) -> bool:
+        """Return whether it has occurred from `since_us` on, and after the trial. A program can die late in it."""
+        trial_end_us = self._faults.healed_us + self._baseline.trial_us
+        return pace.last_us >= since_us and self._faults.to_lab_us(pace.last_us) >= trial_end_us
 
     # ---- workers ----------------------------------------------------------------------------------------------------
 
@@ -236,11 +237,11 @@ class Comparison:
 
     def _keeps_habit(self, habit: Habit, activity: Activity) -> bool:
         if habit.is_steady and self._is_driven(habit):
-            has_worked_lately = activity.successes.last_us >= self._driven_us - habit.rest_us
-            return has_worked_lately and self._is_after_fault(activity.successes)
+            return self._has_outlasted_trial(activity.successes, self._driven_us - habit.rest_us)
         # Once the drivers have finished, a correct worker may find nothing more to do.
-        until_us = self._now_us if habit.is_endless else self._driven_us
-        return activity.tries.last_us >= until_us - habit.rest_us
+        if habit.is_endless:
+            return self._has_outlasted_trial(activity.tries, self._now_us - habit.rest_us)
+        return activity.tries.last_us >= self._driven_us - habit.rest_us
 
     def _is_driven(self, habit: Habit) -> bool:
         return self._driven_us >= self._now_us - habit.rest_us

@@ -66,7 +66,7 @@ def test_worker_that_stays_silent_is_a_change():
 
 
 def test_worker_that_dies_soon_after_it_has_recovered_is_a_change():
-    change, _ = end(strike(work), lambda stage: work(stage) if stage.since_fault_s < 3 else order(stage))
+    change, _ = end(strike(work), lambda stage: work(stage) if stage.since_fault_s < 5.5 else order(stage))
     assert change.startswith("worker is still silent")
 
 
@@ -127,6 +127,21 @@ def test_failures_that_the_baseline_has_too_are_no_change():
 
     stage = strike(be_flaky)
     assert (end(stage, be_flaky)[0], stage.ending.doubt) == ("", "")
+
+
+def test_driver_that_falls_silent_late_in_the_trial_is_a_change():
+    change, _ = end(strike(order), lambda stage: stage.since_fault_s < 5.5 and order(stage))
+    assert change.startswith("no request of user succeeds any more")
+
+
+def test_redirect_of_the_struck_request_is_no_recovery():
+    stage = Stage(baseline=learn(order, then=lambda stage: None, finished={"user"}), is_cell=True)
+    play(stage, order, 3)
+    struck = stage.talk(b"POST /orders HTTP/1.1\r\n\r\n")
+    stage.fault(for_s=0.5)
+    struck.read_received(b"HTTP/1.1 302 X\r\nContent-Length: 0\r\n\r\n", stage.now_us)
+    stage.exit(0)
+    assert end(stage, lambda stage: None)[0].startswith("user gave up")
 
 
 def test_health_checks_do_not_stand_in_for_a_drivers_work():
