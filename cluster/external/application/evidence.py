@@ -83,7 +83,7 @@ class Evidence(NamedTuple):
 
     def list_notes(self) -> list[str]:
         notes = []
-        for struck in self.work.strikes:
+        for struck in () if self.is_cell else self.work.strikes:  # a cell's pattern is not the user's
             notes += _question_strike(struck)
         lack = self._explain_lack_of_work()
         if lack is None:
