@@ -38,7 +38,8 @@ class Activity(msgspec.Struct, kw_only=True):
     """The real requests of one kind or, if `target` and `shape` are "", all those of the table `caller`.
 
     Attributes:
-        tries: The requests and the failed connections. A blocking read lasts for as long as it waits.
+        tries: The requests and the failed connections. Each lasts until its result.
+        answers: The responses that are no failures. A blocking read counts for as long as it waits.
         successes: A poll that has found nothing is none, unless a driver has sent it.
         statuses: Each status that it has ever got.
         latest: The statuses of the last few requests, if those were sent after the last fault.
@@ -49,6 +50,7 @@ class Activity(msgspec.Struct, kw_only=True):
     target: str = ""
     shape: str = ""
     tries: Pace = msgspec.field(default_factory=Pace)
+    answers: Pace = msgspec.field(default_factory=Pace)
     successes: Pace = msgspec.field(default_factory=Pace)
     statuses: tuple[str, ...] = ()
     latest: tuple[str, ...] = ()

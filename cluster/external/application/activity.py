@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from cluster.core.types import Micros
 from cluster.external.application.kinds import RECURRING_MIN
 from cluster.telemetry.activity import Activity
-from cluster.telemetry.work import RequestKind
+from cluster.telemetry.work import NO_RESPONSE, RequestKind
 
 _STATUSES_MAX: Final = 32  # HTTP has few more in use; a database's errors can all differ
 
@@ -42,6 +42,8 @@ class ActivityTally:
         """`is_calm` means that no fault has met the request."""
         for activity in self._find(kind):
             activity.tries.extend(now_us)
+            if not is_failure and status != NO_RESPONSE:
+                activity.answers.add(now_us)
             if not is_calm:
                 continue
             if status not in activity.statuses and len(activity.statuses) < _STATUSES_MAX:
@@ -61,5 +63,10 @@ class ActivityTally:
         for kind in waiting:
             for activity in self._find(kind):
                 activity.tries.extend(now_us)
-        activities = self._activities.values()
-        return tuple(replace(each, tries=copy(each.tries), successes=copy(each.successes)) for each in activities)
+                activity.answers.extend(now_us)
+        return tuple(map(_copy, self._activities.values()))
+
+
+def _copy(activity: Activity) -> Activity:
+    tries, answers, successes = map(copy, (activity.tries, activity.answers, activity.successes))
+    return replace(activity, tries=tries, answers=answers, successes=successes)

@@ -78,9 +78,9 @@ def learn_habits(
 
 def _learn(activity: Activity, driven_us: Micros, ended_us: Micros, *, is_driver: bool, has_drivers: bool) -> Habit:
     is_steady = _has_lasted(activity.successes, driven_us)
-    rest_us = _allow_rest_us(activity.successes if is_steady else activity.tries)
+    rest_us = _allow_rest_us(activity.successes if is_steady else activity.answers)
     # While the drivers are still at work, nothing shows whether a worker would go on without them.
-    is_on_its_own = is_driver or not has_drivers or activity.tries.last_us > driven_us + rest_us
+    is_on_its_own = is_driver or not has_drivers or activity.answers.last_us > driven_us + rest_us
     return Habit(
         caller=activity.caller,
         target=activity.target,
@@ -90,7 +90,7 @@ def _learn(activity: Activity, driven_us: Micros, ended_us: Micros, *, is_driver
         span_us=activity.tries.span_us,
         rest_us=rest_us,
         is_steady=is_steady,
-        is_endless=is_on_its_own and _has_lasted(activity.tries, ended_us),
+        is_endless=is_on_its_own and _has_lasted(activity.answers, ended_us),
         statuses=activity.statuses if is_driver else (),
         may_fail=bool(activity.failed_us),
     )
@@ -238,10 +238,11 @@ class Comparison:
     def _keeps_habit(self, habit: Habit, activity: Activity) -> bool:
         if habit.is_steady and self._is_driven(habit):
             return self._has_outlasted_trial(activity.successes, self._driven_us - habit.rest_us)
-        # Once the drivers have finished, a correct worker may find nothing more to do.
+        # Once the drivers have finished, a correct worker may find nothing more to do. It still gets answers, unlike
+        # a standby that times out on the lock of a worker which hangs.
         if habit.is_endless:
-            return self._has_outlasted_trial(activity.tries, self._now_us - habit.rest_us)
-        return activity.tries.last_us >= self._driven_us - habit.rest_us
+            return self._has_outlasted_trial(activity.answers, self._now_us - habit.rest_us)
+        return activity.answers.last_us >= self._driven_us - habit.rest_us
 
     def _is_driven(self, habit: Habit) -> bool:
         return self._driven_us >= self._now_us - habit.rest_us

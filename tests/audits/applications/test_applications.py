@@ -19,7 +19,7 @@ from tests.programs import needs
 pytestmark = pytest.mark.exhaustive
 
 QUICK_VARIANTS = choose_quick_variants()
-FULL_VARIANTS = list_variants()[160:320]  # no verdict was fixed against these
+FULL_VARIANTS = list_variants()[160:320]
 needs_servers = needs("native", "postgres", "redis-server")
 
 

@@ -92,6 +92,14 @@ def test_worker_must_poll_on_after_the_driver_has_finished(still_polls, is_chang
     assert change.startswith("worker is still silent") == is_changed
 
 
+def test_timeouts_of_a_standby_do_not_hide_a_worker_that_hangs():
+    stage = strike(work, learn(work, then=lambda stage: poll(stage, 204)))
+    play(stage, order, 9)
+    stage.exit(0)
+    change, _ = end(stage, lambda stage: stage.http("POST /lock", None, after_s=1, source=WORKER))
+    assert change.startswith("worker sends requests")
+
+
 @pytest.mark.parametrize(("back_s", "dropped"), [(60, ()), (1_000, ("`GET /cache` from api to standby",))])
 def test_called_program_may_do_without_its_cache(back_s, dropped):
     def serve(stage):
