@@ -62,6 +62,7 @@ class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     Attributes:
         tries, span_us: How many there were, and for how long.
+        successes: How many of them succeeded.
         rest_us: The longest silence that is still normal.
         is_steady: Whether it kept succeeding for as long as the drivers did.
         is_endless: Whether it would go on by itself, as a driver's loop or a worker's polling does.
@@ -75,6 +76,7 @@ class Habit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_driver: bool = False
     tries: int = 0
     span_us: Micros = 0
+    successes: int = 0
     rest_us: Micros = 0
     is_steady: bool = False
     is_endless: bool = False

@@ -88,6 +88,7 @@ def _learn(activity: Activity, driven_us: Micros, ended_us: Micros, *, is_driver
         is_driver=is_driver,
         tries=activity.tries.count,
         span_us=activity.tries.span_us,
+        successes=activity.successes.count,
         rest_us=rest_us,
         is_steady=is_steady,
         is_endless=is_on_its_own and _has_lasted(activity.answers, ended_us),
@@ -245,6 +246,9 @@ class Comparison:
         return activity.answers.last_us >= self._driven_us - habit.rest_us
 
     def _is_driven(self, habit: Habit) -> bool:
+        """Return whether there must still be work for it."""
+        if not self._drivers:  # a backlog from the set-up can run out in a cell that is longer than the baseline
+            return self._find_activity(habit).successes.count < habit.successes
         return self._driven_us >= self._now_us - habit.rest_us
 
     # ---- single kinds of request ------------------------------------------------------------------------------------
@@ -260,7 +264,8 @@ class Comparison:
         for habit in self._baseline.habits:
             if not habit.shape or habit.caller in self._finished:
                 continue
-            if habit.is_driver and not habit.is_endless:
+            may_be_done = not habit.is_endless if habit.is_driver else not (self._drivers or self._is_driven(habit))
+            if may_be_done:
                 continue
             activities = (self._find_activity(habit), *self._list_substitutes(habit))
             if all(each.tries.last_us < self._driven_us - habit.rest_us for each in activities):

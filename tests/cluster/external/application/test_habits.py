@@ -100,6 +100,17 @@ def test_timeouts_of_a_standby_do_not_hide_a_worker_that_hangs():
     assert change.startswith("worker sends requests")
 
 
+@pytest.mark.parametrize(("jobs", "is_changed"), [(BASELINE_ROUNDS, False), (3, True)])
+def test_worker_without_a_driver_may_finish_its_backlog(jobs, is_changed):
+    baseline = Stage()
+    play(baseline, poll, BASELINE_ROUNDS)
+    servers = [server for server in baseline.servers if not server.is_driver]
+    stage = strike(poll, learn_habits(servers, baseline.work, SECOND, baseline.now_us))
+    play(stage, poll, jobs)
+    change, _ = end(stage, lambda stage: poll(stage, 204))
+    assert bool(change) == is_changed
+
+
 @pytest.mark.parametrize(("back_s", "dropped"), [(60, ()), (1_000, ("`GET /cache` from api to standby",))])
 def test_called_program_may_do_without_its_cache(back_s, dropped):
     def serve(stage):
