@@ -292,7 +292,7 @@ def test_line_mode_catches_up_after_suspend_and_resume(terminal: OpenTerminal) -
     t.press("C-z")
     t.until("Stopped")
     t.type_line("clear; sleep 2; fg")
-    t.until(r"Fault 1 ended: expired\.", r"n\d was suspected in a [\d.]+ seconds pause")
+    t.until(r"Fault 1 ended: expired\.", r"n\d was suspected in a [\d.]+ (milli)?seconds pause")
     t.press("C-d", "C-d")
     t.until(r"The lab ran 0 minutes \d+ seconds")
 
