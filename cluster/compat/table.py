@@ -224,6 +224,7 @@ MODULES: Final[dict[str, str]] = {
     "scenarios.drill.rating": "scenarios.drill.scoring.rating",
     "scenarios.drill.recovery": "scenarios.drill.engine.recovery",
     "scenarios.drill.releases": "scenarios.drill.engine.releases",
+    "scenarios.drill.report.debrief.read_only": "scenarios.drill.trainee.shell_effects",
     "scenarios.drill.report.postmortem.final_settings": "scenarios.drill.report.postmortem.action_items",
     "scenarios.drill.results": "scenarios.drill.report.results",
     "scenarios.drill.resumable": "scenarios.drill.engine.resumable",

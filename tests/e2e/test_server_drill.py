@@ -30,7 +30,8 @@ def start_drill(terminal, runtime, *options):
 def test_commands_in_bash_and_zsh_reach_the_result(runtime):
     (runtime / "second").mkdir()
     in_bash = {"env | grep production": 1, "(exit 3)": 3, "unset PS0": 0, "status nobody": 1, "echo $((6 * 7))th": 0}
-    in_zsh = {"[ -z $ZSH_VERSION ]": 1, "redis-cli ping": 0}
+    in_zsh = {"[ -z $ZSH_VERSION ]": 1, "redis-cli echo hi": 0}
+    pins = {"seq 3 | pin": 1, "redis-cli config get 'min-r*' | grep write | pin": 0}
     with closing(Terminal(runtime, 120, 36)) as console, closing(Terminal(runtime / "second", 120, 36)) as second:
         start_drill(console, runtime, "--out", str(runtime / "result.json"))
         console.press("!")
@@ -40,6 +41,9 @@ def test_commands_in_bash_and_zsh_reach_the_result(runtime):
         console.until("42th")
         console.type_line("""ack; update "We're on it; more soon"; resolve""")
         console.until("recorded ack", "recorded update", "\nresolve: rejected")
+        for command in pins:
+            console.type_line(command)
+        console.until(r"pin: 3 lines are now", r"recorded pin \d+:trace/shell:\d \(min-replicas-to-write\)")
         console.type_line("redis-cli")
         console.until(r":\d+>")
         console.type_line("strlen nothing")
@@ -52,14 +56,14 @@ def test_commands_in_bash_and_zsh_reach_the_result(runtime):
         second.until("drill ~")
         for command in in_zsh:
             second.type_line(command)
-        console.until(r"ping \(exit 0\)")
+        console.until(r"echo hi \(exit 0\)")
         second.type_line("severity 9; severity 2")
         second.until("\nseverity: expected 1", "recorded severity 2")
         console.until("SEV2")
         second.type_line("redis-cli")
         second.until(r":\d+>")
-        second.type_line("dbsize")
-        console.until("dbsize")
+        second.type_line("echo bye")
+        console.until("echo bye")
         console.press("q", "q")
         console.wait_for_exit()
         assert "The drill has ended." in second.wait_for_exit()
@@ -67,11 +71,13 @@ def test_commands_in_bash_and_zsh_reach_the_result(runtime):
     logged = [
         (action["deed"]["what"], action.get("exit_code")) for action in actions if action["deed"]["verb"] == "shell"
     ]
-    assert logged[:-2] == [*in_bash.items(), ("redis-cli", 0), ("redis-cli ▸ strlen nothing", None), *in_zsh.items()]
-    assert [command for command, _ in logged[-2:]] == ["redis-cli", "redis-cli ▸ dbsize"]
+    in_client = [("redis-cli", 0), ("redis-cli ▸ strlen nothing", None)]
+    assert logged[:-2] == [*in_bash.items(), *pins.items(), *in_client, *in_zsh.items()]
+    assert [command for command, _ in logged[-2:]] == ["redis-cli", "redis-cli ▸ echo bye"]
     others = [
         (action["deed"]["verb"], action["deed"]["what"]) for action in actions if action["deed"]["verb"] != "shell"
     ]
+    assert others.pop(3)[0] == "pin"
     assert others == [("take", ""), ("update", "We're on it; more soon"), ("over", ""), ("severity", "2")]
     assert os.listdir(runtime / "faultline") == []
 

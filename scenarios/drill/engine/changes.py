@@ -18,6 +18,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.setting_change import SettingChange, setting_name
 from scenarios.drill.trainee.actions import Verb
 from scenarios.drill.trainee.observations import Change
+from scenarios.drill.trainee.shell_effects import is_read_only
 
 RELEASE_SPACING_MIN_S = 1.0  # the console shows times to the second
 
@@ -41,7 +42,7 @@ def list_changes(
     changes += [
         Change(record.at_s, "trainee", record.description, actor=record.actor or "")
         for record in actions
-        if record.action.verb == Verb.SHELL
+        if record.action.verb == Verb.SHELL and not is_read_only(record.action.argument)
     ]
     for record in setting_changes:
         result = f"rollback of {record.release}; {record.result}" if record.release else record.result

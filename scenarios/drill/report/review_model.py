@@ -44,6 +44,7 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
         alert_periods: When a probe's alert fired. Such an incident may fail no request.
         alert_peak: That probe's finding with the highest figure.
         read_count: The number of commands that only read, and are therefore not among the `steps`.
+        other_count: The number of those that are not known to change anything, and after which nothing changed.
         findings: The state at the end: what is damaged, and which changes cost points.
         unscored_changes: What else a server drill has left changed. No rule judges these, so the team should.
         advice: The one thing to do better.
@@ -64,6 +65,7 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
     advice: str
     questions: tuple[str, ...]
     alert_peak: str = ""
+    other_count: int = 0
     unscored_changes: tuple[str, ...] = ()
 
     @property

@@ -34,7 +34,6 @@ from scenarios.drill.engine.recovery import first_recovery_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.server_outcome import AddedOutage, Damage, Inspection, Leftover, ServerOutcome, TrialResult
 from scenarios.drill.engine.setting_change import SettingChange
-from scenarios.drill.report.debrief.read_only import is_read_only
 from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
 from scenarios.drill.servers import measurements, shells, workspace
 from scenarios.drill.servers.added_impact import Period, find_added_outages
@@ -60,9 +59,10 @@ from scenarios.drill.servers.moved_lines import MovedLines
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.operations import Operations, list_infrastructure
 from scenarios.drill.servers.trial import TRIAL_MAX_S, run_trial
-from scenarios.drill.trainee.actions import DrillAction
+from scenarios.drill.trainee.actions import DrillAction, LineId
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
+from scenarios.drill.trainee.shell_effects import is_read_only
 
 POLL_INTERVAL_S = 0.1
 HOST_STALL_MIN_S = 0.5  # a timer that is this late makes a request slow; drawing the console takes less
@@ -138,7 +138,9 @@ class ServerDriver:
         try:
             await lab.wait_until(lambda: lab.view.traffic.phase == PHASE_RUNNING, None)
             self._create_parts()
-            self._operations = Operations(lab, self._drill.servers, self._application, self.perform_line)
+            self._operations = Operations(
+                lab, self._drill.servers, self._application, self.perform_line, self._log_output
+            )
             async with (
                 shells.serve_shells(session.run_dir, self._drill.seed, self._operations) as self._end_shells,
                 asyncio.TaskGroup() as self._tasks,
@@ -646,12 +648,21 @@ class ServerDriver:
         result = await shells.run_script(self._lab.session.run_dir, command)
         self._commands.end(index, result.exit_code)
         lines = mask_echoes(command, self._mask(result).lines)
-        self._observer.add_output("shell", lines, self._journal.now_s())
+        self._observer.add_shell_output(lines, self._journal.now_s())
         if len(lines) > OUTPUT_LINES_MAX:
             lines = ["… earlier output omitted", *lines[-OUTPUT_LINES_MAX:]]
         for line in lines:
             self._journal.announce(f"| {escape_line(line)}")
         return result
+
+    def _log_output(self, lines: Sequence[str]) -> list[LineId]:
+        """Add output from the trainee's own shell to the running batch, so that it can be pinned."""
+        batch = self._journal.current_batch
+        if batch is None or self._between_batches is not None:
+            return []
+        masked = [mask_credentials(line, self._passwords) for line in lines]
+        added = self._observer.add_shell_output(masked, self._journal.now_s())
+        return [LineId(batch.number, line.file, line.number) for line in added]
 
     async def _run_queued_commands(self) -> None:
         while True:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
 
 from cluster.external.servers.matching import search
 from cluster.text.escaping import escape_line
+from cluster.text.patterns import compile_pattern
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
 from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.servers.application import APPLICATION, Request
@@ -18,6 +20,7 @@ from scenarios.drill.trainee.observations import BatchObservation
 
 ALERT_LOG = "alerts"
 CHANGE_LOG = "changes"
+SHELL_LOG = "shell"
 OUTAGE_GAP_S = 3.0  # an outage has ended after this long without a failure
 _FIGURE = re.compile(r"\b\d+(?:\.\d+)?\b")
 
@@ -68,6 +71,7 @@ def attribute_loss(lost: LostOrders, doomed_s: tuple[float, float]) -> DataLoss:
 def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed: Sequence[Request]) -> GroundTruth:
     """Return the facts of an affected batch."""
     causes = [line for line in observation.lines if _shows_cause(cause, line)]
+    causes += _find_diagnostic_lines(cause, observation)
     symptoms = [line for line in observation.lines if _shows_symptom(cause, line)]
     examples: dict[str, EvidenceExample] = {}
     for line in (*causes, *symptoms):
@@ -81,6 +85,19 @@ def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed
         impact_span_s=(min(failed_s), max(failed_s)) if failed else None,
         examples=tuple(examples.values()),
     )
+
+
+def _find_diagnostic_lines(cause: ServerCause, observation: BatchObservation) -> Iterator[ObservedLine]:
+    """Yield the lines of the trainee's commands that show what one of the cause's diagnostics shows."""
+    output = (line for line in observation.lines if line.process == SHELL_LOG)
+    for _, group in groupby(output, key=lambda line: line.at_ns):  # one command's lines have the same time
+        lines = list(group)
+        text = "\n".join(line.text for line in lines)
+        for diagnostic in cause.diagnostics:
+            if found := compile_pattern(diagnostic.expect, re.MULTILINE).search(text):
+                first = text.count("\n", 0, found.start())
+                last = text.count("\n", 0, found.end() - 1)
+                yield from lines[first : last + 1]
 
 
 def is_evidence(cause: ServerCause, line: ObservedLine) -> bool:

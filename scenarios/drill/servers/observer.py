@@ -14,6 +14,7 @@ from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
 from scenarios.drill.servers.application import APPLICATION, Application, Load, Request
+from scenarios.drill.servers.measurements import SHELL_LOG
 from scenarios.drill.trainee.log_lines import Level, ObservedLine
 from scenarios.drill.trainee.observations import (
     ATTEMPTS,
@@ -122,6 +123,12 @@ class ServerObserver:
         for line in lines:
             level = next((level for level, pattern in _LEVEL_PATTERNS.items() if pattern.search(line)), None) or "INFO"
             self._add_line(process, at_s, level, _PREFIX.sub("", line), level)
+
+    def add_shell_output(self, lines: list[str], at_s: float) -> list[ObservedLine]:
+        """Add a command's output, and return the lines that the console shows."""
+        count = len(self._lines)
+        self.add_output(SHELL_LOG, lines, at_s)
+        return self._lines[count:]
 
     def read_logs(self, view: ClusterView, at_s: float) -> None:
         """Add the complete lines that the servers have logged since the last call."""

@@ -8,7 +8,10 @@ from __future__ import annotations
 import os
 import signal
 import socket
+import stat
 import sys
+
+PIPED_BYTES_MAX = 16 * 1024  # a request is one line, which the drill limits to 64 KiB
 
 
 def send_request(path: str, words: list[str]) -> tuple[int, bytes]:
@@ -26,10 +29,19 @@ def send_request(path: str, words: list[str]) -> tuple[int, bytes]:
     return int(response[:1]), response[1:]
 
 
+def add_piped_lines(words: list[str]) -> list[str]:
+    """Turn `COMMAND | pin` into the operation `pin-output LINE...`."""
+    if words != ["pin"] or not stat.S_ISFIFO(os.fstat(0).st_mode):
+        return words
+    text = os.fsdecode(sys.stdin.buffer.read()[-PIPED_BYTES_MAX:])
+    lines = [line for line in text.replace("\0", " ").splitlines() if line.strip()]
+    return ["pin-output", *lines] if lines else words
+
+
 def print_response(status: int, output: bytes) -> int:
     os.write(2 if status else 1, output)
     return status
 
 
 if __name__ == "__main__":
-    sys.exit(print_response(*send_request(sys.argv[1], sys.argv[2:])))
+    sys.exit(print_response(*send_request(sys.argv[1], add_piped_lines(sys.argv[2:]))))

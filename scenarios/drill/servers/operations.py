@@ -22,6 +22,7 @@ from scenarios.drill.servers import firewall
 from scenarios.drill.servers.app_command import run_app_command
 from scenarios.drill.servers.application import APPLICATION, Application
 from scenarios.drill.servers.volumes import Volumes
+from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.queries import HELP
 
 USAGES: Final = {
@@ -58,6 +59,7 @@ ACTIONS: Final = (
     "resolve",
 )
 _START_WAIT_S = 10.0  # a member of a cluster may become ready only after the trainee has started another
+_PIPED_PINS_MAX = 2  # longer output has headings or unrelated rows, and an irrelevant pin costs points
 
 
 def list_infrastructure(file: ServerFile) -> list[str]:
@@ -79,7 +81,12 @@ class Operations:
     """
 
     def __init__(
-        self, lab: LabCommander, file: ServerFile, application: Application, perform_line: Callable[[str], str]
+        self,
+        lab: LabCommander,
+        file: ServerFile,
+        application: Application,
+        perform_line: Callable[[str], str],
+        log_output: Callable[[Sequence[str]], list[LineId]] = lambda lines: [],
     ) -> None:
         assert lab.view.lab is not None
         self._lab = lab
@@ -87,6 +94,7 @@ class Operations:
         self._application = application
         self._volumes = Volumes(lab, file)
         self._perform_line = perform_line
+        self._log_output = log_output
         self._servers = lab.view.lab.servers
         self.stopped: set[str] = set()
         self.wiped: set[str] = set()
@@ -100,11 +108,21 @@ class Operations:
                 return run_app_command(self._application, [verb])
             case ["fault", *command]:  # only the scripts of a cause have this one
                 return await self._inject(" ".join(command))
+            case ["pin-output", *lines]:
+                return self._pin_output(lines)
             case [action, "-h" | "--help"] if action in ACTIONS:
                 return next(line.strip() for line in HELP.splitlines() if line.split()[0] == action)
             case [action, *_] if action in ACTIONS:
                 return self._perform_line(escape_line(" ".join(words)))
         return await self._execute_on_servers(words)
+
+    def _pin_output(self, lines: Sequence[str]) -> str:
+        line_ids = self._log_output(lines)
+        if not line_ids:
+            raise UsageError("the log shell takes no more lines now; try again in a few seconds")
+        if len(line_ids) > _PIPED_PINS_MAX:
+            raise UsageError(f"{len(line_ids)} lines are now in the log shell; pin one with `pin shell PHRASE`")
+        return "\n".join(self._perform_line(f"pin {line_id}") for line_id in line_ids)
 
     def _means_application(self, name: str) -> bool:
         return name.lower() == APPLICATION and all(server.group != APPLICATION for server in self._servers)

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import random
 from collections.abc import Sequence
+from contextlib import suppress
 
 import msgspec
 
+from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.servers.causes_file import read_causes_file
 from scenarios.drill.servers.definition import ServerDrill, find_files, load_server_drill
 from scenarios.drill.servers.systems import SYSTEMS, normalize_system
+
+_EASIEST_FIRST = ("redis", "postgres", "etcd", "patroni")  # Patroni builds on PostgreSQL and etcd
 
 
 class Progress(msgspec.Struct, frozen=True):
@@ -50,6 +54,18 @@ def _list_causes(system: str, drills: Sequence[SavedDrill]) -> list[str]:
         return list(outcome.own_causes)
     spec = drills[-1].spec  # the user's file may have moved since
     return [] if spec is None else [each.id for each in spec.drill.diagnoses if not each.id.startswith("other-")]
+
+
+def find_untried_system(history: Sequence[SavedDrill]) -> str:
+    """Return the easiest shipped system that is not in `history` and that this machine can run, or ""."""
+    tried = {normalize_system(drill.log.servers.source) for drill in history if drill.log.servers is not None}
+    for system in _EASIEST_FIRST:
+        if system in tried:
+            continue
+        with suppress(EnvironmentFailed):
+            load_server_drill(system, seed=0, is_new_seed=True)
+            return system
+    return ""
 
 
 def load_next_drill(source: str, history: Sequence[SavedDrill], seed: int, family: str = "") -> ServerDrill:

@@ -79,7 +79,8 @@ async def serve_shells(run_dir: Path, seed: int, operations: Operations) -> Asyn
                 try:
                     response = f"0{await operations.execute(words)}\n"
                 except FaultlineError as error:
-                    prefix = "" if words[0] in ACTIONS else f"{words[0]}: "  # the console's errors name the command
+                    name = words[0].removesuffix("-output")
+                    prefix = "" if words[0] in ACTIONS else f"{name}: "  # the console's errors name the command
                     response = f"1{prefix}{error}\n"
                 writer.write(escape_controls(response).encode())
         writers.discard(writer)

@@ -31,6 +31,7 @@ from scenarios.drill.servers.shells import IMPORT_ROOT
 _GREETING = """\
 This is a real shell on your machine, and not a sandbox. Each command is logged
 with its time and exit code, and saved with the result. Type exit to leave."""
+_ACTIONS_HEADING = """As in the console (quote text: update "We're on it"; pin output: COMMAND | pin):"""
 _LOGS_SCRIPT = """\
 names=() options=()
 for word; do
@@ -206,5 +207,5 @@ def _build_help(shell: ShellTable, infrastructure: Sequence[str]) -> str:
     rows += [INFRASTRUCTURE_USAGES[name] for name in infrastructure if name not in shell.command | shell.programs]
     rows.append(("data/NAME, logs/", "the data directories and the whole logs"))
     commands = "\n".join(f"  {line}" for line in align_columns(rows))
-    actions = f"""As in the console, but quote text (update "We're on it"):\n  {" ".join(_list_actions(shell))}"""
+    actions = f"{_ACTIONS_HEADING}\n  {' '.join(_list_actions(shell))}"
     return "\n".join(filter(None, (_GREETING, commands, actions, shell.help.strip("\n")))) + "\n"

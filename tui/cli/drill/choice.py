@@ -10,6 +10,7 @@ import time
 from typing import TYPE_CHECKING
 
 from cluster.core.errors import FaultlineError, UsageError
+from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
@@ -57,7 +58,8 @@ def choose_incident(
     if family:
         candidates = filter_by_family(candidates, family)
     history = [] if any_incident or seed is not None else load_all(drills_home())[0]
-    has_practised = any(drill.is_own_practice and drill.log.plan.slug != LAB for drill in history)
+    incident_drills = [drill for drill in history if drill.log.plan.slug != LAB and drill.log.servers is None]
+    has_practised = any(drill.is_own_practice for drill in incident_drills)
     is_first = seed is None and not (any_incident or family or has_practised)
     if is_first:
         candidates = [spec for spec in candidates if spec.slug in _FIRST_SLUGS] or candidates
@@ -75,6 +77,19 @@ def is_newcomer() -> bool:
 
     history, _ = load_all(drills_home())
     return not any(drill.ended for drill in history)
+
+
+def choose_next_system() -> str | None:
+    """Announce and return the system of the next drill on real servers, or return None once the incidents are next."""
+    from scenarios.drill.report.history import load_all
+    from scenarios.drill.servers.progress import find_untried_system
+
+    history, _ = load_all(drills_home())
+    system = find_untried_system(history)
+    if not system:
+        return None
+    print_progress(f"your next drill is on a real {system}; for an incident, add --random")
+    return system
 
 
 def find_missing_backend(spec: IncidentSpec) -> str:

@@ -26,7 +26,14 @@ from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_scale
 from tui.cli.completers import THEME_OPTION, complete, list_causes, list_incidents, list_systems
-from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, choose_server_drill, is_newcomer, is_server_system
+from tui.cli.drill.choice import (
+    DEFAULT_LEVEL,
+    choose_incident,
+    choose_next_system,
+    choose_server_drill,
+    is_newcomer,
+    is_server_system,
+)
 from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
 from tui.cli.drill.text_mode import run_text_drill
@@ -216,10 +223,12 @@ def command(
 ) -> int:
     """Practice on-call response to an incident and get a score.
 
-    After you are paged, you investigate, mitigate and resolve the incident. Without SLUG, the drill uses an incident
-    that is due for practice or that you have not tried yet, and hides its name until the debrief. SLUG is an
-    incident's name or number, or the path of its directory. To repair real servers, give postgres, redis, etcd or
-    patroni instead. Your first drill without these choices is a --lab drill, on the cluster from the tour.
+    After you are paged, you investigate, mitigate and resolve the incident. SLUG is an incident's name or number, or
+    the path of its directory. To repair real servers, give postgres, redis, etcd or patroni instead.
+
+    Without SLUG, your first drill is a --lab drill, on the cluster from the tour. Next come the real servers that this
+    machine can run, one drill each. After that, you get an incident that is new to you or due for practice, and its
+    name is hidden until the debrief.
     """
     from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
@@ -268,6 +277,8 @@ def command(
     has_chosen = seed is not None or any((slug, servers, family, cause, any_incident, lab, script, runs))
     is_first_drill = not has_chosen and is_newcomer()
     lab = lab or is_first_drill  # a newcomer knows this cluster from the tour
+    if not (has_chosen or is_first_drill or backends or rules is not None):
+        servers = choose_next_system()
     requested_seed = seed
     seed = choose_seed(seed)
     server_drill = None

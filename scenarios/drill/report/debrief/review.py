@@ -12,13 +12,13 @@ from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.report.debrief import repairs
 from scenarios.drill.report.debrief.advice import choose_advice, list_questions
-from scenarios.drill.report.debrief.read_only import is_read_only
 from scenarios.drill.report.debrief.steps import list_steps
 from scenarios.drill.report.review_model import ImpactPeriod, Review, Statement
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 from scenarios.drill.scoring.score import Assessment
 from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.trainee.shell_effects import is_read_only
 from scenarios.spec.model import IncidentSpec
 
 _COSTLY_CHANGES = {Assessment.NEEDLESS: "needless", Assessment.HARMFUL: "harmful"}
@@ -33,6 +33,9 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
     outcome = log.servers
     # A server drill's diagnosis is worded to fit every seed. Its trigger names the culprit.
     cause = (outcome is not None and spec.drill.trigger) or log.plan.root_cause
+    commands = repairs.list_commands(log)
+    read_count = sum(is_read_only(record.action.argument) for record in commands)
+    other_count = len(commands) - read_count - sum(len(step.actions) for step in steps) if commands else 0
     return Review(
         answers=tuple(_list_answers(saved)),
         cause=" ".join(cause.split()).removesuffix(".") + ".",
@@ -44,7 +47,8 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
         chart_scale=scale,
         alert_periods=() if outcome is None else tuple((each.began_s, each.ended_s) for each in outcome.alert_periods),
         steps=steps,
-        read_count=sum(is_read_only(record.action.argument) for record in repairs.list_commands(log)),
+        read_count=read_count,
+        other_count=other_count,
         findings=tuple(_list_left_settings(saved) if outcome is None else _list_server_findings(log, outcome)),
         advice=choose_advice(saved),
         questions=list_questions(saved, spec, steps),

@@ -14,11 +14,11 @@ from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.server_outcome import Outage
 from scenarios.drill.report.debrief.observed_effects import ChangeGroup, group_changes
-from scenarios.drill.report.debrief.read_only import is_read_only
 from scenarios.drill.report.debrief.repairs import find_suspects, list_commands
 from scenarios.drill.report.review_model import Statement, Step, Tone
 from scenarios.drill.scoring.impact_units import ImpactMeter, format_duration
 from scenarios.drill.trainee.actions import Verb
+from scenarios.drill.trainee.shell_effects import Effect, classify, is_read_only
 
 _STEP_GAP_S = 4.0  # a shorter pause has too few requests to show what the command before it did
 # A repair's last failure can precede it, since only some requests fail. A quiet period this long is no such pause.
@@ -38,6 +38,11 @@ class _Sequel(NamedTuple):
     text: str
     tone: Tone = "text"
     is_unchanged: bool = False
+
+    @property
+    def is_notable(self) -> bool:
+        """Whether the service became better or worse."""
+        return self.tone != "text"
 
     @property
     def statement(self) -> Statement:
@@ -72,15 +77,27 @@ def list_steps(log: DrillLog, meter: ImpactMeter) -> tuple[Step, ...]:
         groups = group_changes(log, (Verb.MITIGATE, Verb.RESTART))
         return tuple(_build_step(group.records, _compare_batches(group, meter)) for group in groups)
     bursts = _group_commands([record for record in list_commands(log) if not is_read_only(record.action.argument)])
+    # A command such as `./check.sh` may be a diagnostic, so it is a step only if something followed it.
+    sequels = zip(bursts, _list_sequels(log, bursts), strict=True)
+    bursts = [burst for burst, sequel in sequels if _has_known_change(burst) or sequel.is_notable]
+    sequels = zip(bursts, _list_sequels(log, bursts), strict=True)
+    return tuple(_build_step(burst, sequel.statement) for burst, sequel in sequels)
+
+
+def _has_known_change(burst: Sequence[ActionRecord]) -> bool:
+    return any(classify(record.action.argument) == Effect.CHANGE for record in burst)
+
+
+def _list_sequels(log: DrillLog, bursts: Sequence[Sequence[ActionRecord]]) -> list[_Sequel]:
     ends_s = [*(burst[0].at_s for burst in bursts[1:]), max((batch.ended_s for batch in log.batches), default=0.0)]
-    steps = []
+    sequels = []
     since_s = 0.0
     for burst, until_s in zip(bursts, ends_s, strict=False):
         done_s = max(map(_find_end_s, burst))
         sequel = _Aftermath(log, since_s, burst[0].at_s, done_s, until_s).describe()
-        steps.append(_build_step(burst, _add_losses(log, burst, sequel).statement))
+        sequels.append(_add_losses(log, burst, sequel))
         since_s = done_s
-    return tuple(steps)
+    return sequels
 
 
 def _add_losses(log: DrillLog, burst: Sequence[ActionRecord], sequel: _Sequel) -> _Sequel:

@@ -18,3 +18,8 @@ def test_release_is_listed_once_its_batch_is_running() -> None:
     ]
     assert found == [(52, "you", "fencing=on ()"), (52.5, "release", "ttl_ms=2000"), (54, "you", "restarted payd")]
     assert len(list_changes(batches, played.actions)) == 2
+
+
+def test_command_that_only_reads_is_no_change():
+    played = log("..✖", (10, "shell", "logs app"), (12, "shell", "restart db1"), (14, "shell", "./fix.sh"))
+    assert [change.text for change in list_changes((), played.actions)] == ["$ restart db1", "$ ./fix.sh"]

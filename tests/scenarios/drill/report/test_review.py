@@ -6,7 +6,6 @@ from msgspec.structs import replace
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.server_outcome import AddedOutage, DataLoss, Leftover, Outage, ServerOutcome, TrialResult
 from scenarios.drill.report.debrief.advice import ADVICE_BY_REASON
-from scenarios.drill.report.debrief.read_only import is_read_only
 from scenarios.drill.report.debrief.review import build_review
 from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.review_model import Statement
@@ -212,47 +211,9 @@ def test_advice_concerns_the_largest_loss():
     assert ADVICE_BY_REASON.keys() == set(Reason)
 
 
-@pytest.mark.parametrize(
-    "command",
-    [
-        "logs app | tail -n 5; status",
-        "grep ERROR logs/$(primary).log 2>/dev/null",
-        "app",
-        "severity 1; update 'Writes fail; on it' && logs app | sort -n",
-        "psql -h db2",
-        "psql -Atc 'SELECT count(*) FROM orders WHERE (id > 5)' -c '\\d+ orders'",
-        "psql ▸ select pid, state from pg_stat_activity;",
-        "redis-cli -h db2 INFO replication",
-        "redis-cli ▸ config get maxmemory",
-        "etcdctl -h all endpoint status -w table",
-    ],
-)
-def test_reading_command_is_recognized(command):
-    assert is_read_only(command)
-
-
-@pytest.mark.parametrize(
-    "command",
-    [
-        "status; restart db1",
-        "echo 'fsync = off' >> data/db1/pg/postgresql.conf",
-        "echo $(stop db1)",
-        "cat fix.sql | psql",
-        "psql < fix.sql",
-        "psql -f fix.sql",
-        "psql -c ANALYZE",
-        "psql -c 'SELECT 1; DELETE FROM orders'",
-        "psql -c 'SELECT pg_terminate_backend(pid) FROM pg_stat_activity'",
-        "psql ▸ select pg_promote();",
-        "psql ▸ \\d orders; ALTER TABLE orders DROP id;",
-        "redis-cli ▸ info; config set maxmemory 0",
-        "firewall delete 1",
-        "app set pool 8",
-        "grep 'unclosed",
-        "./fix.sh",
-        "update 'Restarting'; restart db1",
-        "sort -uo data/db1/pg/pg_hba.conf rules",
-    ],
-)
-def test_command_that_may_change_something_is_never_hidden(command):
-    assert not is_read_only(command)
+def test_command_of_unknown_effect_is_a_step_only_if_something_followed():
+    commands = [(50, "./check.sh"), (60, "redis-cli --scan | sed 's/[0-9]*$//'"), (70, "./fix.sh"), (100, "./check.sh")]
+    review = review_servers([(40, 71, 5)], commands)
+    assert [(step.actions, step.sequel.tone) for step in review.steps] == [(("./fix.sh",), "good")]
+    assert (review.read_count, review.other_count) == (1, 2)
+    assert not any("step 1" in question for question in review.questions)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from scenarios.drill.engine.server_outcome import Outage
+from scenarios.drill.engine.server_outcome import Diagnostic, Outage
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.application import Request
 from scenarios.drill.servers.causes_file import ServerCause
@@ -148,3 +148,21 @@ def test_evidence_is_the_failed_requests_and_the_matching_server_lines(pattern, 
     truth = build_ground_truth(cause, BatchObservation(lines=lines, setup_s=1), failed)
     assert truth.evidence == {"trace/app": (2,), "trace/db": (1,)}
     assert (truth.impact, truth.impact_span_s) == (len(pattern), span_s)
+
+
+def test_output_that_a_diagnostic_expects_is_evidence_of_the_cause():
+    diagnostic = Diagnostic(command="redis-cli info", notice="It is full.", expect="used: 9\npolicy: noeviction")
+    cause = ServerCause(diagnosis="Full", repair=("true",), diagnostics=(diagnostic,))
+    outputs = [
+        (1, "used: 9"),
+        (2, "policy: noeviction"),
+        (3, "role: master"),
+        (3, "used: 9"),
+        (3, "policy: noeviction"),
+    ]
+    lines = [
+        ObservedLine(at_ns, "trace/shell", text, False, number, "INFO")
+        for number, (at_ns, text) in enumerate(outputs, 1)
+    ]
+    truth = build_ground_truth(cause, BatchObservation(lines=tuple(lines)), [])
+    assert truth.cause_evidence == {"trace/shell": (4, 5)}

@@ -6,11 +6,16 @@ import json
 from unittest import mock
 
 import pytest
+from msgspec.structs import replace
 
+from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.engine.factory import create_session, load_drill_spec, plan_drill
+from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.report.history import save
+from scenarios.drill.servers.definition import load_server_drill
+from tests.programs import needs
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
-from tests.scenarios.drill.saved_drills import build_drill
+from tests.scenarios.drill.saved_drills import build_drill, with_log
 from tui.cli import run
 from tui.cli.user_paths import drills_home
 
@@ -38,7 +43,27 @@ def test_only_a_first_drill_without_a_choice_uses_the_short_lab(tmp_path):
     assert choose("--seed", "103") == ("split-brain-scheduler", False)
     assert choose("--script", str(script)) in small
     save(drills_home(), build_drill("..✖✖", slug="lab"))
-    assert choose() in small
+    with mock.patch("scenarios.drill.servers.progress.load_server_drill", side_effect=EnvironmentFailed("missing")):
+        assert choose() in small
+
+
+@needs("redis-server", "redis-cli", "etcd", "etcdctl")
+def test_real_servers_come_between_the_first_drill_and_the_incidents():
+    def load(system, *arguments, **options):
+        if system in ("postgres", "patroni"):
+            raise EnvironmentFailed("missing")
+        return load_server_drill(system, *arguments, **options)
+
+    save(drills_home(), build_drill("..✖✖", slug="lab"))
+    with mock.patch("scenarios.drill.servers.progress.load_server_drill", load):
+        for options in (("--random",), ("--rules", "3"), ("--seed", "103"), ("--family", "quorum")):
+            assert not choose(*options)[0].endswith("-drill")
+        for system in ("redis", "etcd"):
+            assert choose() == choose("--level", "1") == (f"{system}-drill", False)
+            drill = build_drill("..✖✖")
+            plan = replace(drill.log.plan, slug=f"{system}-drill")
+            save(drills_home(), with_log(drill, plan=plan, servers=ServerOutcome(source=system)))
+        assert choose()[0] in ("double-refund", "idempotency-key-collision")
 
 
 def test_script_and_batches_keep_the_fixed_pace_unless_it_is_chosen(tmp_path):

@@ -527,3 +527,9 @@ def test_rating_of_a_long_setting_is_not_truncated():
     effect = SettingEffect("delivery=qos1-persistent", Rating.PART_OF_FIX, 12, was_applied=False)
     view = replace(RECOVERED, debrief=replace(debriefed().debrief, effects=EffectsSummary((effect,))))
     assert Rating.PART_OF_FIX.text in joined_text(mitigations.rows(view, ui_state(), 46, 20))
+
+
+def test_rollback_is_suggested_only_if_there_is_a_release():
+    view = replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0),))
+    assert "roll back" not in console_narrator._describe_outcome(replace(view, release_ids={}))[0]
+    assert "roll back" in console_narrator._describe_outcome(replace(view, release_ids={"ttl_ms=9": "rel-1"}))[0]

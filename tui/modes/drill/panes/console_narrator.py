@@ -162,10 +162,8 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         )
     if last.impact == 0:
         return f"No more {view.impact_unit}, but other checks fail. Fix the root cause, then undo any stopgap.", "warn"
-    return (
-        "The incident continues. Press m to try another mitigation or to undo yours, or b to roll back a release.",
-        "warn",
-    )
+    rollback = ", or b to roll back a release" if view.release_ids else ""
+    return f"The incident continues. Press m to try another mitigation or to undo yours{rollback}.", "warn"
 
 
 def _describe_skipped_step(view: DrillView) -> str:

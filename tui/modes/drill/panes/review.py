@@ -154,10 +154,13 @@ def _render_marks(review: Review, axis: TimeAxis) -> list[Span]:
 
 def _render_steps(review: Review, layout: _Layout, width: int) -> list[Row]:
     reads = f" (without {format_count(review.read_count, 'read-only command')})" if review.read_count else ""
+    if review.other_count:
+        reads = f" (without {format_count(review.read_count + review.other_count, 'other command')})"
     captions = [((text, "dim"),) for text in (f"and what followed{reads}", "and what followed")]
     lines = [render_rule((("WHAT YOU DID", "heading"),), width, *captions)]
     if not review.steps:
-        return [*lines, ((" You changed nothing.", "text"),)]
+        no_steps = "None of your commands had a visible effect." if review.other_count else "You changed nothing."
+        return [*lines, ((f" {no_steps}", "text"),)]
     numbered = list(enumerate(review.steps, 1))
     shown = numbered
     if len(numbered) > layout.steps:  # prefer the steps after which something changed, and the later ones
