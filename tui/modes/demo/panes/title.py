@@ -9,21 +9,19 @@ from cluster.text.durations import format_minutes
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, width_of
+from tui.widgets.drawing.spans import clip, fit, width_of
 
 TIME_LEFT_WARNING_S = 30
+_LOGO: Span = (" ╱╱ ", "accent")
+_SEPARATOR: Span = (" │ ", "faint")
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     demo = ui.mode_state(DemoState)
     if not demo.slugs:
         return []
-    left: list[Span] = [
-        (" ╱╱ ", "accent"),
-        ("faultline", "title"),
-        (" │ ", "faint"),
-        (f"{demo.agenda_index + 1} of {len(demo.slugs)}", "title"),
-    ]
+    position: Span = (f"{demo.agenda_index + 1} of {len(demo.slugs)}", "title")
+    left = [_LOGO, ("faultline", "title"), _SEPARATOR, position]
     is_overrun = demo.remaining_s < 0
     right: list[Span] = [
         (
@@ -33,7 +31,10 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     ]
     is_revealed = DemoState.STEPS.index(demo.step) >= DemoState.STEPS.index("remedies")
     if is_revealed and view.incident is not None and view.incident.slug == demo.slug:
-        name: list[Span] = [(" │ ", "faint"), (view.incident.title, "text")]
-        left += name if width_of(left) + width_of(name) + width_of(right) < width else []
+        name = [_SEPARATOR, (view.incident.title, "text")]
+        room = width - width_of(right) - 1
+        left += name
+        if width_of(left) > room:  # the audience needs the incident's name more than the program's
+            left = list(clip([_LOGO, position, *name], room))
     gap = max(1, width - width_of(left) - width_of(right))
     return fit([[*left, (" " * gap, ""), *right]], width, height, ascii=ui.ascii)

@@ -70,6 +70,21 @@ def test_rows_fit_and_have_styles(pane: str, step: str) -> None:
                     assert all(sheet.is_defined(style) for _, style in row for sheet in sheets), (moment, row)
 
 
+def render_title(title: str, width: int) -> str:
+    view = MOMENTS["over"]
+    view = replace(view, incident=replace(view.incident, title=title))
+    return text_at("lesson", view, "stage_title", (width, 1), slugs=(view.slug,) * 24, agenda_index=23, remaining_s=600)
+
+
+def test_every_lesson_has_its_whole_title_at_80_columns() -> None:
+    for card in load_specs():
+        assert f" 24 of 24 │ {card.scenario.title} " in render_title(card.scenario.title, 80)
+
+
+def test_title_that_is_too_long_is_clipped_before_the_time_left() -> None:
+    assert render_title("x" * 100, 40) == " ╱╱ 24 of 24 │ xxxxxxxxxxxx… 10:00 left "
+
+
 @pytest.mark.parametrize("size", SIZES[:2])
 def test_question_is_complete_and_hides_the_answer(size: tuple[int, int]) -> None:
     view = MOMENTS["nothing yet"]
