@@ -5,7 +5,7 @@ Invariant: the steps that have not happened yet keep their space, so nothing mov
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -17,7 +17,7 @@ from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
 from tui.state import Row, Span
 from tui.widgets.drawing.canvas import Canvas
-from tui.widgets.drawing.spans import clip, format_number
+from tui.widgets.drawing.spans import clip, count, format_number
 from tui.widgets.legend import Symbol
 
 SYMBOLS: Final = [
@@ -39,6 +39,8 @@ _SCROLLING_PITCH_MAX = 60  # holds a request and its result
 _CARD_WIDTH_MAX = 24
 _BELIEF_WORD_WIDTH = 10  # holds a word such as "duplicates"
 _CARDS_SPARE_HEIGHT = 8  # with fewer rows for the steps, the cards shrink to their names
+_HIDDEN_NOTE_HEIGHT = 3  # "2 steps hidden" in the gutter, with one word in each row
+_SHOWN_STEPS_MIN = 3  # the fault, the reason and the harm never give up a row for that note
 _STYLES: Final = {"": "text", "harm": "bad", "down": "dead", "network": "cut", "failed": "warn", "log": "dim"}
 _MARKS: Final = {"harm": "✖ ", "good": "✓ ", "leader": "★ "}
 _LIFELINES: Final = {
@@ -210,6 +212,7 @@ class Rank(NamedTuple):
     is_essential: bool
     is_distinctive: bool
     is_earlier_record: bool
+    is_shown_nowhere_else: bool
     closeness: int
 
 
@@ -224,17 +227,32 @@ def rank_steps(steps: tuple[Step, ...], minor_texts: Collection[str] = ()) -> li
             key += (step.sender, step.receiver)
         is_first = key not in seen
         seen.add(key)
-        is_new_record = is_first and bool(step.record)  # a fault's end has no record, and a lifeline shows it too
+        is_new_record = is_first and bool(step.record)  # a fault's end has no record
         rank = Rank(
             is_climax=index == climax,
             is_earlier_fault=is_first and index < climax and step.tone in ("paused", "down", "network"),
             is_essential=is_first and step.is_essential,
             is_distinctive=is_new_record and step.text not in minor_texts,
             is_earlier_record=is_new_record and index < climax,
+            is_shown_nowhere_else=not _is_return(step),
             closeness=-abs(index - climax),
         )
         ranks.append(rank)
     return ranks
+
+
+def count_hidden(steps: Iterable[Step]) -> int:
+    """Count the omitted steps that a reader misses. The end of a pause or a crash still shows on its lifeline."""
+    return sum(not _is_return(step) for step in steps)
+
+
+def _is_return(step: Step) -> bool:
+    """Return whether an actor resumes or restarts. That is the only plain note without a record."""
+    return bool(step.receiver) and not (step.sender or step.record or step.tone)
+
+
+def describe_hidden(hidden_count: int) -> str:
+    return f"{count(hidden_count, 'step')} hidden"
 
 
 def measure_arrow(step: Step) -> int:
@@ -254,17 +272,24 @@ class StepPainter:
         self._left = times_x + GUTTER_WIDTH
 
     def draw(self, top: int, minor_texts: Collection[str]) -> None:
-        """Draw the steps that fit below `top`, and count the others above it."""
+        """Draw the steps that fit below `top`, and say how many others there are."""
         bottom = self._canvas.height
         shown = self._select(bottom - top, minor_texts)
+        if self._count_hidden(shown) and top >= _HIDDEN_NOTE_HEIGHT:
+            words = describe_hidden(self._count_hidden(shown)).split()
+            for y, word in enumerate(words, top - len(words)):
+                self._canvas.put(self._times_x, y, word.rjust(GUTTER_WIDTH - 1), "dim")
+        elif self._count_hidden(shown) and len(shown) > _SHOWN_STEPS_MIN:
+            bottom -= 1  # without cards, the gutter has no room for the note
+            shown = self._select(bottom - top, minor_texts)
+            self._canvas.put(self._times_x + 1, bottom, describe_hidden(self._count_hidden(shown)), "dim")
         heights = self.share_rows([self._steps[index] for index in shown], bottom - top)
         y = self.draw_rows(top, dict(zip(shown, heights, strict=True)))
         for row in range(y, bottom):
             self._draw_lifelines(row, self._find_previous(self._happened_count))
-        if len(shown) < len(self._steps):
-            lines = [f"{len(self._steps) - len(shown)} more", "hidden"][:top]
-            for y, line in enumerate(lines, top - len(lines)):
-                self._canvas.put(self._times_x, y, line.rjust(GUTTER_WIDTH - 1), "dim")
+
+    def _count_hidden(self, shown: Collection[int]) -> int:
+        return count_hidden(step for index, step in enumerate(self._steps) if index not in shown)
 
     def draw_rows(self, top: int, heights: Mapping[int, int]) -> int:
         """Draw the steps at these indexes, each in its number of rows. Return the next free row."""

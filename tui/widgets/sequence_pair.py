@@ -27,12 +27,22 @@ from cluster.telemetry.sequence import Actor, Sequence, Step
 from cluster.text.plaintext import mask_controls
 from tui.state import Row
 from tui.widgets.drawing.canvas import Canvas
-from tui.widgets.sequence import GUTTER_WIDTH, Rank, StepPainter, measure_arrow, measure_height, rank_steps
+from tui.widgets.sequence import (
+    GUTTER_WIDTH,
+    Rank,
+    StepPainter,
+    count_hidden,
+    describe_hidden,
+    measure_arrow,
+    measure_height,
+    rank_steps,
+)
 
 _NAME_GAP = 2  # with one space, two names read as one
 _SPARE_LANE_WIDTH_MAX = 44  # longer arrows separate a label from its ends
 _HEADINGS_HEIGHT = 3  # the names, and a heading for each run
 _COMMON_LABEL = " BOTH "
+_HIDDEN_NOTE_WIDTH = len(describe_hidden(10)) + _NAME_GAP
 
 
 class _Entry(NamedTuple):
@@ -48,8 +58,7 @@ def should_pair(runs: list[Sequence], width: int, height: int) -> bool:
     """Return whether half of the height is too little for a run, and all names fit in one row."""
     if all(measure_height(run, width) < height // 2 for run in runs):
         return False
-    names = _name_actors(runs).values()
-    return 0 < sum(cell_len(name) + _NAME_GAP for name in names) <= width - GUTTER_WIDTH
+    return _do_names_fit(_name_actors(runs), GUTTER_WIDTH, width)
 
 
 def render_pair(
@@ -59,17 +68,27 @@ def render_pair(
     first, second = runs
     steps = [*first.steps, *second.steps]
     names = _name_actors(runs)
-    centers = _place_lifelines(names, steps, width)
+    centers = _place_lifelines(names, steps, GUTTER_WIDTH, width)
     canvas = Canvas(width, max(height, _HEADINGS_HEIGHT))
-    for actor, name in names.items():
-        canvas.put(centers[actor] - cell_len(name) // 2, 0, name, "follower+bold")
-
     ruler = StepPainter(canvas, first, centers, 0)
     room = height - _HEADINGS_HEIGHT
     common_count = 0
     if sum(map(ruler.measure, steps)) > room:
         common_count = _count_common_steps(first, second)
-    shown = _select(_list_entries(runs, common_count, minor_texts), ruler, room)
+    entries = _list_entries(runs, common_count, minor_texts)
+    shown = _select(entries, ruler, room)
+    has_common_rows = any(entry.position < common_count for entry in shown)
+    if has_common_rows:
+        canvas.put(0, 0, _COMMON_LABEL, "title+tinted")
+    elif _count_hidden(entries, shown) and _do_names_fit(names, _HIDDEN_NOTE_WIDTH, width):
+        # The lifelines move aside for the note, because a row of its own would hide another step.
+        centers = _place_lifelines(names, steps, _HIDDEN_NOTE_WIDTH, width)
+        ruler = StepPainter(canvas, first, centers, 0)
+        shown = _select(entries, ruler, room)
+        canvas.put(1, 0, describe_hidden(_count_hidden(entries, shown)), "dim")
+    for actor, name in names.items():
+        canvas.put(centers[actor] - cell_len(name) // 2, 0, name, "follower+bold")
+
     common_heights: dict[int, int] = {}
     own_heights: list[dict[int, int]] = [{}, {}]
     step_heights = ruler.share_rows([each.step for each in shown], room)
@@ -79,10 +98,6 @@ def render_pair(
         else:
             own_heights[entry.run][entry.position] = step_height
 
-    if common_heights:
-        canvas.put(0, 0, _COMMON_LABEL, "title+tinted")
-    elif len(shown) < len(steps):
-        canvas.put(0, 0, f"{len(steps) - len(shown)} more", "dim")
     y = StepPainter(canvas, _take_earlier_times(first, second, common_count), centers, 0).draw_rows(1, common_heights)
     heading_rows = {}
     for run, heading, heights in zip(runs, headings, own_heights, strict=True):
@@ -118,12 +133,16 @@ def _name_actors(runs: list[Sequence]) -> dict[str, str]:
     return names
 
 
-def _place_lifelines(names: dict[str, str], steps: Iterable[Step], width: int) -> dict[str, int]:
+def _do_names_fit(names: dict[str, str], left: int, width: int) -> bool:
+    return 0 < sum(cell_len(name) + _NAME_GAP for name in names.values()) <= width - left
+
+
+def _place_lifelines(names: dict[str, str], steps: Iterable[Step], left: int, width: int) -> dict[str, int]:
     """Return each actor's column. A *lane*, between two lifelines, grows until its labels fit inside their arrows."""
     ids = list(names)
     widths = [cell_len(name) for name in names.values()]
-    lanes = [(left + 1) // 2 + _NAME_GAP + right // 2 for left, right in pairwise(widths)]
-    first_x = GUTTER_WIDTH + 1 + widths[0] // 2
+    lanes = [(before + 1) // 2 + _NAME_GAP + after // 2 for before, after in pairwise(widths)]
+    first_x = left + 1 + widths[0] // 2
     room = width - first_x - (widths[-1] + 1) // 2
 
     def list_crossed(step: Step) -> range:
@@ -181,6 +200,10 @@ def _list_entries(runs: list[Sequence], common_count: int, minor_texts: Collecti
             if number == 0 or position >= common_count:
                 entries.append(_Entry(number, position, run.steps[position], rank))
     return entries
+
+
+def _count_hidden(entries: list[_Entry], shown: list[_Entry]) -> int:
+    return count_hidden(entry.step for entry in entries if entry not in shown)
 
 
 def _select(entries: list[_Entry], ruler: StepPainter, height: int) -> list[_Entry]:

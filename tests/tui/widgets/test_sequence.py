@@ -52,8 +52,14 @@ def test_short_picture_keeps_the_harm_its_fault_and_the_current_step_and_counts_
     steps[2] = Step(2, "PAUSED", receiver="a", tone="paused")
     steps[20] = replace(steps[20], tone="harm")
     text = "\n".join(draw(steps, (60, 6)))
-    assert all(part in text for part in ("PAUSED", "✖ step 20.", "25 more"))
+    assert all(part in text for part in ("PAUSED", "✖ step 20.", "26 steps hidden"))
     assert "step 9." in "\n".join(draw(steps, (60, 6), happened_count=10))
+
+
+def test_hidden_steps_are_counted_beside_the_cards():
+    steps = [Step(number, f"step {number}.", "a", "c", record="x") for number in range(12)]
+    rows = draw(steps, (60, 14))
+    assert [row[:7].strip() for row in rows[1:4]] == ["2", "steps", "hidden"]
 
 
 def test_no_wall_stands_on_an_actor_that_both_sides_reach():

@@ -53,7 +53,14 @@ def test_common_step_has_the_earlier_of_its_times():
 def test_step_of_both_runs_is_omitted_from_both():
     first = [arrow("old", is_essential=True), arrow("wait"), HARM]
     second = [arrow("new", is_essential=True), arrow("wait"), GOOD]
-    assert read_words(draw(first, second, 8)) == "more broken old harm fixed new good"
+    assert read_words(draw(first, second, 8)) == "steps hidden broken old harm fixed new good"
+    assert draw(first, second, 8)[0].split() == ["2", "steps", "hidden", "a", "b", "c"]
+
+
+def test_restart_is_omitted_first_and_not_counted_because_its_lifeline_shows_it():
+    ends = [Step(2, "heals"), Step(3, "restarts", receiver="a")]
+    rows = draw([arrow("old"), *ends, HARM], [arrow("new"), *ends, GOOD], 9)
+    assert read_words(rows) == "broken old heals harm fixed new heals good"
 
 
 def test_lane_widens_for_a_long_label():
