@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
 from itertools import takewhile
 from operator import attrgetter, is_
@@ -130,15 +130,20 @@ def _list_actors(spec: PictureSpec, events: Iterable[Event]) -> list[str]:
     return sorted(ids, key=position)
 
 
-def _apply_change(conditions: Mapping[str, Condition], event: Event) -> dict[str, Condition]:
-    changed = dict(conditions) | dict(event.change)
-    locks = dict(event.locks)
-    if event.lease:
-        locks[event.step.sender] = bool(event.lease.duration_ms)
-    for actor, is_locked in locks.items():
-        if changed.get(actor, "") in ("", "lease"):  # a pause or a crash stays visible
-            changed[actor] = "lease" if is_locked else ""
-    return changed
+def _track_conditions(events: Iterable[Event]) -> Iterator[tuple[Event, dict[str, Condition]]]:
+    """Yield each event with the actors' conditions after it."""
+    conditions: dict[str, Condition] = {}
+    holders: set[str] = set()  # a lock without an expiry outlasts its holder's pause or restart
+    for event in events:
+        conditions = conditions | dict(event.change)
+        locks = dict.fromkeys(holders, True) | event.locks
+        holders = {actor for actor, is_locked in locks.items() if is_locked}
+        if event.lease:
+            locks[event.step.sender] = bool(event.lease.duration_ms)
+        for actor, is_locked in locks.items():
+            if conditions.get(actor, "") in ("", "lease"):  # a pause or a crash stays visible
+                conditions[actor] = "lease" if is_locked else ""
+        yield event, conditions
 
 
 def _label_actors(spec: PictureSpec, actors: list[str]) -> dict[str, str]:
@@ -151,10 +156,8 @@ def _label_actors(spec: PictureSpec, actors: list[str]) -> dict[str, str]:
 
 def _list_steps(spec: PictureSpec, events: Iterable[Event], actors: list[str]) -> list[tuple[Event, Step]]:
     steps: list[tuple[Event, Step]] = []
-    conditions: dict[str, Condition] = {}
     sides: tuple[frozenset[str], ...] = ()
-    for event in events:
-        conditions = _apply_change(conditions, event)
+    for event, conditions in _track_conditions(events):
         if event.sides is not None:
             sides = tuple(add_groups(side, spec.groups) for side in event.sides)
         step = replace(event.step, conditions=conditions, sides=sides)
@@ -200,9 +203,9 @@ def _list_caveats(run: RunView, timed: list[tuple[int, Step]]) -> list[tuple[int
 def _describe_actors(spec: PictureSpec, ids: list[str], events: list[Event], until_ns: int) -> Iterator[Actor]:
     cards: dict[str, str] = {}
     conditions: dict[str, Condition] = {}
-    for event in takewhile(lambda each: each.at_ns <= until_ns, events):
+    for event, after_event in _track_conditions(takewhile(lambda each: each.at_ns <= until_ns, events)):
         cards |= event.cards
-        conditions = _apply_change(conditions, event)
+        conditions = after_event
     for actor in ids:
         card = cards.get(actor, "")
         yield Actor(

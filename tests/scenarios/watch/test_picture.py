@@ -212,6 +212,12 @@ def test_misspelled_field_gives_a_warning_with_its_record():
     assert not list(list_picture_warnings(load_shipped("broken", "", "")))
 
 
+def test_lock_without_an_expiry_is_still_drawn_after_its_holder_is_back():
+    run = load_shipped("broken", 'text = "lock, token {token}"', 'text = "lock"\nlocked = { "{process}" = true }')
+    conditions = {step.text: step.conditions["w1"] for step in build_picture(run).sequence.steps}
+    assert (conditions["PAUSED 2.5 s"], conditions["resumes"]) == ("paused", "lease")
+
+
 def test_minor_fault_has_no_step_but_stays_on_the_lifeline():
     run = load_shipped("broken", 'follow = "order"', 'follow = "order"\nminor_faults = ["pause w1"]')
     steps = build_picture(run).sequence.steps
