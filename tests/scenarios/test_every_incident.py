@@ -324,3 +324,35 @@ def test_figure_shows_the_other_harm_of_a_wrong_fix(slug, settings, harm, real_r
     rows = build_figure(apply_updates(RunView(), load_updates(load_incident(slug).spec, run_dir)))
     (text,) = ["".join(row.text_parts) for row in rows if row.rule.tone == "harm"]
     assert text.endswith(harm)
+
+
+WRONG_FIX_LABELS = {
+    ("stale-lock-holder", "check_before_write=on"): "check: valid",
+    ("stale-lock-holder", "watchdog=on"): "lock expires: not renewed",
+    ("split-brain-scheduler", "fencing=on"): "same email, token",
+    ("split-brain-scheduler", "detector=phi"): "adaptive detector",
+    ("lock-leak-crash", "crash_cleanup=atexit"): "no exit handler ran",
+    ("2pc-in-doubt", "lock_wait_ms=500"): "fails sooner",
+    ("seed-bootstrap", "on_no_seed=wait"): "wait for the only seed",
+    ("one-quorum-stale", "read_repair=on"): "nothing to repair",
+    ("outbox-double-publish", "qos=2"): "QoS 2",
+    ("bloom-skips-urls", "fpr_monitor=on"): "frees no bits",
+    ("cms-collateral", "overflow_monitor=on"): "changes no counter",
+    ("ot-divergence", "save=revision_checked"): "rejects an outdated save",
+}
+
+
+def _labelled_wrong_fixes() -> Iterator[object]:
+    for (slug, setting), label in WRONG_FIX_LABELS.items():
+        tier = pytest.mark.exhaustive if setting == "check_before_write=on" else pytest.mark.slow
+        yield pytest.param(slug, setting, label, id=f"{slug}-{setting}", marks=tier)
+
+
+@pytest.mark.parametrize(("slug", "setting", "label"), list(_labelled_wrong_fixes()))
+def test_picture_of_a_wrong_fix_draws_that_fix(slug, setting, label, real_runs: RealRuns) -> None:
+    spec = load_incident(slug).spec
+    run_dir = Path(real_runs.outcome(slug, "broken", (setting,)).run_dir)
+    picture = check_picture(spec, run_dir)
+    rows = build_figure(apply_updates(RunView(), load_updates(spec, run_dir)), picture.subject)
+    texts = [step.text for step in picture.sequence.steps] + ["".join(row.text_parts) for row in rows]
+    assert label in "\n".join(texts)

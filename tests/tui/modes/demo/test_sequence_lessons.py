@@ -82,6 +82,38 @@ def test_paused_node_is_suspected_in_the_fixed_run_too_but_only_marked_down():
     assert texts.index("no heartbeat: suspected") < texts.index("marked down, not removed")
 
 
+@pytest.mark.parametrize("slug", SLUGS)
+def test_actor_that_is_down_or_paused_during_an_essential_step_has_a_step_that_says_so(slug):
+    view = load_view(slug)
+    for variant in VARIANTS:
+        announced = set()
+        for step in find_sequence(view, variant).steps:
+            announced.add((step.receiver, step.tone))
+            for actor in find_sequence(view, variant).actors:
+                condition = step.conditions.get(actor.id)
+                if step.is_essential and condition in ("down", "paused"):
+                    assert (actor.id, condition) in announced, step
+
+
+def test_copy_reaches_a_replica_only_after_the_lesson_has_healed_the_partition():
+    fixed = render(load_view("one-quorum-stale"), "lesson").partition("FIXED")[2]
+    assert fixed.index("the partition heals") < fixed.index("gets v2")
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_writes_of_the_two_regions_race_in_both_runs(variant):
+    steps = find_sequence(load_view("lww-lost-update"), variant).steps
+    first, second = (step.at_s for step in steps if step.receiver == "store")
+    assert second - first < 0.3  # the latency between the regions
+
+
+def test_wrong_clock_is_corrected_before_the_fixed_run_writes():
+    texts = [step.text for step in find_sequence(load_view("lww-lost-update"), FIXED).steps]
+    assert (
+        texts.index("its clock is set wrong") < texts.index("NTP has corrected its clock") < texts.index("phone only")
+    )
+
+
 def test_clock_skew_of_a_slowed_run_is_shown_at_normal_speed():
     view = load_view("lww-lost-update")
     assert view.runs[BROKEN].scale >= 1.5
@@ -94,6 +126,7 @@ def test_clock_skew_of_a_slowed_run_is_shown_at_normal_speed():
     [
         ("lock-leak-crash", "ttl=2s   heartbeat=on   owner_token=on"),
         ("saga-no-compensation", "compensation=on +1"),
+        ("lww-lost-update", "cas=email   granularity=column"),
         ("double-refund", "idempotency=on   key=saga+step+kind +1"),
     ],
 )
