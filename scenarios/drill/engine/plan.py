@@ -24,6 +24,7 @@ from scenarios.drill.engine.releases import (
     plan_shared_releases,
 )
 from scenarios.drill.engine.setting_change import SettingChange
+from scenarios.drill.lab.faults import LAB
 from scenarios.spec.model import IncidentSpec, SettingSpec
 
 
@@ -102,6 +103,8 @@ class Plan(msgspec.Struct, frozen=True):
 
     def ordered_settings(self, spec: IncidentSpec) -> tuple[SettingSpec, ...]:
         """Return the settings that the trainee can change, with the settings and their values shuffled by seed."""
+        if self.slug == LAB:  # its operations are the same for every fault, so their order reveals nothing
+            return spec.settings
         rng = random.Random(f"{self.seed}/{self.slug}/settings")
         settings = [
             replace(setting, values=tuple(rng.sample(setting.values, len(setting.values))))

@@ -38,6 +38,7 @@ class FaultTemplate(msgspec.Struct, frozen=True):
         fixing_actions: What fixes the fault, for the debrief.
         node_counts: The numbers of nodes that the fault can affect.
         injection_count: How many times the command is repeated, for a fault that builds up gradually.
+        majority_lesson: Replaces `lesson` if the fault affects a majority of the nodes.
     """
 
     event_template: str
@@ -49,6 +50,7 @@ class FaultTemplate(msgspec.Struct, frozen=True):
     fixing_actions: tuple[str, ...]
     node_counts: tuple[int, ...] = (1, 3)
     injection_count: int = 1
+    majority_lesson: str = ""
 
 
 TEMPLATES = {
@@ -67,6 +69,8 @@ TEMPLATES = {
         command_template=f"pause {{list}} {_FAULT_DURATION}",
         lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an
 error. The process stops responding, and callers can detect the failure only with a timeout.""",
+        majority_lesson="""With three of five nodes hung, the other two have no majority and cannot commit. A hung
+process keeps its connections open, so callers wait instead of getting an error, and only a timeout detects it.""",
         fixing_actions=(
             "Find out why the process hung: a debugger, a frozen container or memory exhaustion",
             "Kill and restart the process if it does not recover",
@@ -84,6 +88,8 @@ error. The process stops responding, and callers can detect the failure only wit
         command_template=f"crash {{list}} for {_FAULT_DURATION}",
         lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further
 failures that it can tolerate. Alert on every node that is down.""",
+        majority_lesson="""Five nodes tolerate two failures. With three down, the other two have no majority, so they
+cannot elect a leader, commit a write or replace a voter. Only bringing a node back ends the outage.""",
         fixing_actions=(
             "Find out why the process crashed and was not restarted",
             "Run the process under a supervisor that restarts it",
@@ -102,6 +108,8 @@ failures that it can tolerate. Alert on every node that is down.""",
         lesson="""A node that responds to pings is not necessarily healthy. Raft counts only persisted state, so a node
 with a stalled disk cannot acknowledge entries or vote, and falls behind. Monitor the age of the oldest pending
 write.""",
+        majority_lesson="""Raft counts only persisted state. With three of five disks stalled, no write reaches a
+majority, although every node responds to pings. Monitor the age of the oldest pending write.""",
         fixing_actions=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
     ),
     causes.PARTITION: FaultTemplate(
@@ -158,6 +166,10 @@ class LabFault(msgspec.Struct, frozen=True):
     def loses_quorum(self) -> bool:
         """Whether the fault affects a majority of the nodes."""
         return len(self.nodes) > len(NODES) // 2
+
+    @property
+    def lesson(self) -> str:
+        return self.template.majority_lesson if self.loses_quorum else self.template.lesson
 
     @property
     def event(self) -> str:

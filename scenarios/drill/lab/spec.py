@@ -62,7 +62,7 @@ def build_spec(seed: int) -> IncidentSpec:
                 f"Look at {join_words(fault.nodes)}.",
             ),
             evidence_logs=tuple(f"trace/{node}" for node in fault.nodes),
-            lesson=template.lesson,
+            lesson=fault.lesson,
             reference="",
             target_ack_s=20.0,
             target_recover_s=25.0,

@@ -71,3 +71,14 @@ def test_mitigations_are_set_like_incident_settings() -> None:
     ]
     assert parse_action("restart n3", about, plan.choices).argument == "n3"
     assert {"no", *NODES} == {*about.settings[1].values}
+
+
+def test_lesson_of_a_lost_majority_says_so() -> None:
+    for fault in all_faults():
+        assert ("With three" in fault.lesson) == (len(fault.nodes) == 3), fault
+    assert "no majority" in build_spec(5472).drill.lesson  # three nodes crash
+
+
+def test_repair_is_the_first_operation() -> None:
+    menus = [plan_lab_drill(seed, 1).ordered_settings(build_spec(seed)) for seed in (*range(10), 5472)]
+    assert {menu[0].name for menu in menus} == {"repair"}
