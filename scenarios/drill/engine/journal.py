@@ -115,8 +115,11 @@ class Journal:
         """A one-line summary of the last completed batch."""
         if not self.batches:
             return "no results yet"
-        last = self.batches[-1]
-        return f"{format_minutes(last.began_s)} to {format_minutes(last.ended_s)}: {self._describe(last)}"
+        return self.summarize_batch(self.batches[-1])
+
+    def summarize_batch(self, batch: BatchResult) -> str:
+        """Return the period and the result of a completed batch."""
+        return f"{format_minutes(batch.began_s)} to {format_minutes(batch.ended_s)}: {self._describe(batch)}"
 
     def announce(self, text: str) -> None:
         """Send a line of text to every listener."""

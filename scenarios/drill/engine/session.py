@@ -597,6 +597,10 @@ class DrillSession:
         """A one-line summary of the last completed batch."""
         return self._journal.progress
 
+    def summarize_batch(self, batch: BatchResult) -> str:
+        """Return the period and the result of a completed batch."""
+        return self._journal.summarize_batch(batch)
+
     @property
     def status(self) -> str:
         """The output of the `status` command."""

@@ -18,6 +18,7 @@ from cluster.text.durations import format_minutes
 Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 _DIGIT = re.compile(r"\d")  # marks a word that varies between repetitions of a line, such as an ID or a duration
 _JSON_MESSAGE = re.compile(r'"msg":"([^"]*)"')  # etcd logs JSON objects
+_NUMBERED_ID = re.compile(r"[a-z].*\d$")  # such as p-4 or order=order-1001, but not a bare number
 _QUOTED = re.compile(r'(?<!\S)["“]([^"”]+)["”](?!\S)')
 
 
@@ -105,11 +106,30 @@ def split_search_terms(phrase: str) -> list[str]:
 
 
 def find_matches(texts: Sequence[AnyStr], terms: Sequence[AnyStr]) -> list[int]:
-    """Return the indexes of the texts that contain every term."""
+    """Return the indexes of the texts that contain every term.
+
+    If a term is a whole ID in some text, as `p-4` is, it does not match a longer one, such as `p-41`. Otherwise the
+    lines of one purchase would be mixed with those of ten others. The beginning of an ID still matches.
+    """
     indexes: Sequence[int] = range(len(texts))
     for term in terms:
-        indexes = [index for index in indexes if term in texts[index]]
+        if with_id := _find_whole_id(texts, term):
+            indexes = [index for index in indexes if index in with_id]
+        else:
+            indexes = [index for index in indexes if term in texts[index]]
     return list(indexes)
+
+
+def _find_whole_id(texts: Sequence[AnyStr], term: AnyStr) -> set[int]:
+    name = _to_str(term)
+    if not _NUMBERED_ID.search(name):
+        return set()
+    whole = re.compile(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])")
+    return {index for index, text in enumerate(texts) if term in text and whole.search(_to_str(text))}
+
+
+def _to_str(text: str | bytes) -> str:
+    return text.decode() if isinstance(text, bytes) else text
 
 
 def normalize_phrase(phrase: str) -> str:

@@ -5,6 +5,7 @@ A query is a read-only command, such as `metrics` or `log`.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 
 from cluster.commands.words import did_you_mean
@@ -26,6 +27,7 @@ BATCH_COLUMNS_MAX = 4  # the recent batches that the metrics table shows
 _COLUMN_CHARS = 9
 # The width of the metrics table. It leaves room in 80 columns for an indent and for a "high" or "low" label.
 _TABLE_CHARS = 73
+_BATCH_OPTION = re.compile(r"(?<!\S)--batch(?:[ =]+|$)(\S*)")
 HELP = f"""\
 Investigate (ps and log show the last completed period):
   status                  show the latest request results and page status
@@ -170,6 +172,31 @@ def format_search(result: SearchResult) -> list[str]:
     total = sum(result.counts.values())
     first = f", the first at {format_minutes(result.entries[0].at_s)}" if total == len(result.entries) else ""
     return [*_format_entries(result.entries, total), f"  matches: {total}{first}"]
+
+
+def split_batch_option(argument: str) -> tuple[str, int]:
+    """Split the argument of `find` into its phrase and the N of `--batch N`, or 0. Raise `UsageError` for a bad N."""
+    option = _BATCH_OPTION.search(argument)
+    if option is None:
+        return argument, 0
+    if not re.fullmatch("[1-9][0-9]{0,5}", option[1]):
+        raise UsageError("find: --batch needs the number of a batch, as in `find order-1001 --batch 3`")
+    phrase = f"{argument[: option.start()]} {argument[option.end() :]}"
+    return phrase.strip(), int(option[1])
+
+
+def format_other_batches(result: SearchResult, batch_number: int) -> list[str]:
+    """Say which other batches have matches, why they are not listed, and how to list them."""
+    others = result.list_other_batches(batch_number)
+    if not others:
+        return []
+    first_s = result.entries[0].at_s
+    is_complete = sum(result.counts.values()) == len(result.entries)
+    first = f"; the first match of all is at {format_minutes(first_s)}" if is_complete else ""
+    return [
+        f"  other batches with matches: {', '.join(map(str, others))}{first}",
+        "  Each batch starts afresh and reuses the IDs. Add `--batch N` to list another.",
+    ]
 
 
 def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:

@@ -2,6 +2,10 @@
 
 A batch without a valid result is retried under the same number, and the retry's matches replace those of the first
 attempt.
+
+Each batch of an incident drill starts the service afresh, and its workload reuses the same IDs. Listed together, five
+batches would show a correctly refunded order-1001 as refunded five times. So such a drill searches every batch, but
+lists the matches of only one. Lab and server drills keep one service running, and list all matches.
 """
 
 from __future__ import annotations
@@ -12,6 +16,7 @@ import msgspec
 
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import BatchObservation
+from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 
 MATCHES_MAX = 2_000
 
@@ -44,3 +49,22 @@ class SearchResult(msgspec.Struct, frozen=True):
         earlier = self.earlier_entries if batch_number in self.counts else self.entries
         counts = self.counts | {batch_number: match_count}
         return SearchResult(self.phrase, (*earlier, *newest_matches)[-MATCHES_MAX:], counts, earlier)
+
+    def choose_batch(self, batches: Sequence[ObservedBatch]) -> int:
+        """Return the number of the batch whose matches to list first, or 0 if nothing matches.
+
+        That is the latest batch with customer impact, so that a mitigation does not hide the evidence. If no such
+        batch has a match in `entries`, it is the latest one that has.
+        """
+        matching = {entry.batch for entry in self.entries}
+        impacted = {batch.number for batch in batches if batch.state == BatchState.IMPACTED}
+        return max(matching & impacted or matching, default=0)
+
+    def only_batch(self, batch_number: int) -> SearchResult:
+        """Return the result without the matches of the other batches."""
+        entries = tuple(entry for entry in self.entries if entry.batch == batch_number)
+        return SearchResult(self.phrase, entries, {batch_number: self.counts.get(batch_number, 0)})
+
+    def list_other_batches(self, batch_number: int) -> list[int]:
+        """Return the numbers of the other batches that have matches."""
+        return [number for number, count in self.counts.items() if count and number != batch_number]

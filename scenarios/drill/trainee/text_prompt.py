@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.core.errors import UsageError
+from cluster.text.durations import format_minutes
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.alerting import list_alerts
 from scenarios.drill.engine.batch_states import observed_batches
@@ -15,6 +16,7 @@ from scenarios.drill.trainee import queries
 from scenarios.drill.trainee.actions import Verb, parse_action, require_available
 from scenarios.drill.trainee.log_archive import archive_logs
 from scenarios.drill.trainee.overview import SEVERITIES, describe_service
+from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 from scenarios.spec.model import IncidentSpec
 
@@ -118,11 +120,37 @@ class TextPrompt:
         batch = self._last_completed_batch()
         return [f"  {self._session.progress}", *queries.format_log(batch, name, phrase)]
 
-    def _query_find(self, phrase: str) -> list[str]:
-        """Search the completed batches and the running one."""
+    def _query_find(self, argument: str) -> list[str]:
+        """Search the completed batches and the running one. If they reuse IDs, list the matches of only one."""
         session = self._session
-        result = self._archive.search(session.batches, phrase)
+        phrase, number = queries.split_batch_option(argument)
+        batches = observed_batches(session)
+        result = self._search(phrase)
+        if not number and not session.pace.has_steady_traffic:
+            number = result.choose_batch(batches)
+        if not number:
+            return [f"  {session.progress}", *queries.format_search(result)]
+        batch = {batch.number: batch for batch in batches}.get(number)  # a rerun replaces the first run
+        if batch is None:
+            raise UsageError(f"find: batch {number} has not started")
+        lines = [f"  {self._describe_batch(batch)}", *queries.format_search(self._search(phrase, number))]
+        if not session.pace.has_steady_traffic:
+            lines += queries.format_other_batches(result, number)
+        return lines
+
+    def _search(self, phrase: str, batch_number: int | None = None) -> SearchResult:
+        """Search every batch, or only the one with `batch_number`."""
+        session = self._session
+        completed = [batch for batch in session.batches if batch_number in (None, batch.number)]
+        result = self._archive.search(completed, phrase)
         running = session.live_observation
-        if running is not None and session.current_batch is not None:
-            result = result.with_batch(session.current_batch.number, running)
-        return [f"  {session.progress}", *queries.format_search(result)]
+        current = session.current_batch
+        if running is not None and current is not None and batch_number in (None, current.number):
+            result = result.with_batch(current.number, running)
+        return result
+
+    def _describe_batch(self, batch: ObservedBatch) -> str:
+        if batch.state == BatchState.RUNNING:
+            return f"batch {batch.number}, running since {format_minutes(batch.observation.setup_s)}"
+        result = next(result for result in reversed(self._session.batches) if result.number == batch.number)
+        return f"batch {batch.number}, {self._session.summarize_batch(result)}"

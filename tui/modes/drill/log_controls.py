@@ -57,7 +57,8 @@ class LogControls:
         If a search of all batches was active, its text now filters only that batch.
         """
         numbers = [*dict.fromkeys(batch.number for batch in self._console.view.batches)]
-        shown = self._console.view.shown_batch(self._console.state.batch)
+        listed = log.listed_batch(self._console.view, self._store.ui)
+        shown = listed or self._console.view.shown_batch(self._console.state.batch)
         if shown is None:
             return
         index = min(max(0, numbers.index(shown.number) + offset), len(numbers) - 1)

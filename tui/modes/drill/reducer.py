@@ -79,7 +79,10 @@ def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
         index = log.find_line(found, state.selected_line_id)
         entry = None if index is None else found[index]
     elif is_searching_all_batches(ui) and is_focused(ui, "log") and ui.prompt is None:
-        entry = next(reversed(log.find_matches(drill, ui).entries), None)
+        # The selection also fixes the batch that is listed, which only a complete search can choose.
+        is_batch_chosen = drill.has_steady_traffic or not log.is_search_pending(drill, ui)
+        if is_batch_chosen:
+            entry = next(reversed(log.find_matches(drill, ui).entries), None)
     if entry is not None:
         return ui.with_mode_fields(DrillState, selected_line_id=entry.reference, selected_line_copy=entry)
     return ui if state.selected_line_copy is None else ui.with_mode_fields(DrillState, selected_line_copy=None)

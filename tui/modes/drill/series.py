@@ -26,7 +26,12 @@ LAST_SAMPLE_MAX_S = 3.0  # a longer time until the next batch is a pause
 
 
 class Series(NamedTuple):
-    """A metric. `direction` is 1 if the present `value` is above the normal range, -1 if below, and otherwise 0."""
+    """A metric.
+
+    Attributes:
+        direction: 1 if `value` is above the normal range, -1 if below, and otherwise 0.
+        is_live: Whether `value` is being measured now. Otherwise, it is that of the last completed batch.
+    """
 
     name: str
     unit: str
@@ -34,6 +39,7 @@ class Series(NamedTuple):
     value: float | None
     usual: float | None
     direction: int
+    is_live: bool = True
 
     @property
     def has_deviated(self) -> bool:
@@ -97,7 +103,8 @@ def _build_per_batch(view: DrillView, trend: SignalTrend) -> Series:
         if (value := trend.value(index)) is not None
     )
     value, direction = (trend.value(count - 1), trend.directions[count - 1]) if count else (None, 0)
-    return Series(trend.name, trend.unit, samples, value, trend.baseline, direction)
+    is_live = count > len(view.completed_batches)
+    return Series(trend.name, trend.unit, samples, value, trend.baseline, direction, is_live)
 
 
 def _build_per_second(view: DrillView, trend: SignalTrend) -> Series:

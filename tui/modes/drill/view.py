@@ -13,7 +13,7 @@ from scenarios.drill.engine.questions import Question
 from scenarios.drill.trainee.countdown import Wait
 from scenarios.drill.trainee.log_groups import LogGroup
 from scenarios.drill.trainee.log_lines import LogEntry
-from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change, Outcomes
+from scenarios.drill.trainee.observations import NS, AlertState, BatchObservation, Change, Outcomes
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 from scenarios.spec.drill import ServiceOverview
@@ -180,6 +180,15 @@ class DrillView(ModeView, frozen=True):
         if self.has_steady_traffic:
             return self.now_s - RECENT_S
         return next((batch.began_s for batch in reversed(self.completed_batches)), 0.0)
+
+    @property
+    def results_age_s(self) -> float | None:
+        """The time since the last completed batch's workload ended. None with steady traffic, which has no gaps."""
+        if self.has_steady_traffic or not self.completed_batches:
+            return None
+        observation = self.completed_batches[-1].observation
+        ended_s = observation.setup_s + max(0, observation.ended_ns - observation.setup_ns) / NS
+        return max(0.0, self.now_s - ended_s)
 
     @property
     def is_reply_due(self) -> bool:

@@ -117,6 +117,7 @@ def test_paused_process_is_listed_without_output(batch: BatchObservation) -> Non
 
 def test_records_are_found_by_text_and_by_process(batch: BatchObservation) -> None:
     assert look("find ORDER-1", batch) == [
+        "batch 1, 0:00 to 0:05: clean",
         "1:history/w1:1 0:04.00 INFO worker[w1] request sent method=charge cents=5 order=order-1 req=w1-0001",
         "matches: 1, the first at 0:04",
     ]
@@ -127,8 +128,11 @@ def test_records_are_found_by_text_and_by_process(batch: BatchObservation) -> No
 
 def test_find_searches_every_batch(batch: BatchObservation) -> None:
     found = look("find order-2", batch, BatchObservation(setup_s=20.0), replace(batch, setup_s=40.0))
-    assert [line.split()[:2] for line in found[:-1]] == [["1:ledger/payd:1", "0:03.00"], ["3:ledger/payd:1", "0:43.00"]]
-    assert found[-1] == "matches: 2, the first at 0:03"
+    assert found[1].startswith("3:ledger/payd:1 0:43.00 ")
+    assert found[2:4] == [
+        "matches: 1, the first at 0:43",
+        "other batches with matches: 1; the first match of all is at 0:03",
+    ]
 
 
 def test_displayed_reference_pins_the_line(batch: BatchObservation) -> None:

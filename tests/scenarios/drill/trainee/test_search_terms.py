@@ -21,3 +21,11 @@ LINES = ("refunded order=order-1020 what=goods", "refunded order=order-1020 what
 )
 def test_search_matches_all_words_or_a_quoted_phrase(phrase, indexes):
     assert find_matches(LINES, split_search_terms(phrase)) == indexes
+
+
+@pytest.mark.parametrize(
+    ("phrase", "indexes"), [("p-4", [0]), ("sold p-4", []), ("p-5", [2]), ("4", [0, 1]), ("sold p-41", [1])]
+)
+def test_whole_id_does_not_match_longer_ones(phrase, indexes):
+    lines = ("held purchase=p-4", "sold purchase=p-41", "sold purchase=p-50")
+    assert find_matches(lines, split_search_terms(phrase)) == indexes

@@ -282,8 +282,18 @@ def test_log_filters_while_typing_and_enter_follows_order() -> None:
     assert (driver.ui.filter, driver.selected) == ("order-1005", entry)
 
 
+def test_search_lists_one_batch_at_a_time_starting_with_the_latest_impact() -> None:
+    driver = Driver(RECOVERED)
+    driver.press("slash", *"order-1003", "enter")
+    assert {entry.batch for entry in driver.entries} == {4}
+    assert "from 1:00 to 1:20 matching order-1003" in log_text(driver)
+    assert "each reuses the IDs. 5 other batches have matches" in log_text(driver)
+    driver.press("left")
+    assert {entry.batch for entry in driver.entries} == {3}
+
+
 def test_search_covers_batches_whose_logs_are_not_in_the_view() -> None:
-    driver = Driver(MITIGATED)
+    driver = Driver(replace(MITIGATED, has_steady_traffic=True))
     driver.press("slash", *"order-1003", "enter")
     trimmed = tuple(replace(batch, observation=replace(batch.observation, lines=())) for batch in MITIGATED.batches[:3])
     driver.drill.on_change(replace(driver.drill.view, batches=(*trimmed, *MITIGATED.batches[3:])))
@@ -411,7 +421,9 @@ def test_every_group_opens_its_lines_and_escape_returns() -> None:
     driver = Driver(MITIGATED)
     for index, group in enumerate(grouped_log.list_groups(MITIGATED)):
         driver.press("l", "escape", *["down"] * index, "enter")
-        assert sum(entry.line.pattern == group.pattern for entry in driver.entries) >= group.count > 1
+        found = driver.drill.view.search.with_batch(5, MITIGATED.batches[-1].observation).entries
+        assert sum(entry.line.pattern == group.pattern for entry in found) >= group.count > 1
+        assert any(entry.line.pattern == group.pattern for entry in driver.entries)
         driver.press("escape")
         assert f"×{group.count} " in log_text(driver)
 

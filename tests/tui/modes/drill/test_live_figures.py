@@ -8,6 +8,7 @@ from scenarios.drill.trainee.log_groups import group_lines
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import (
     ERRORS,
+    NS,
     AlertState,
     BatchObservation,
     Change,
@@ -19,7 +20,7 @@ from scenarios.drill.trainee.trends import BatchState, ObservedBatch, event_tren
 from scenarios.spec.drill import Component, ServiceOverview
 from tests.tui.drill_views import MITIGATED, PAGING, QUIET, RECOVERED, batches, seen
 from tui.modes.drill import cards
-from tui.modes.drill.panes import alerts, console_narrator, dialog, metrics, summary
+from tui.modes.drill.panes import alerts, console_narrator, dialog, metrics, pins, summary
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchView, DrillView, Page, ServiceSetting
 from tui.state import UiState
@@ -92,6 +93,41 @@ def test_impact_is_not_zero_while_it_is_being_measured():
 def test_impact_does_not_end_before_its_repair():
     view = replace(RECOVERED, changes=(Change(84, "trainee", "fencing=on"), Change(110, "trainee", "watchdog=on")))
     assert summary.describe_impact(view) == ("✓ no impact since 1:24", "good")
+
+
+def build_incident_view(last_state):
+    """Return an incident drill in which 37% of the requests fail from 0:20 to 0:28, without a page."""
+
+    def build_batch(number, state, began_s, percent):
+        signals = (Signal(ERRORS, "%", percent, (percent,) * 8),)
+        observation = BatchObservation(ended_ns=8 * NS, setup_s=began_s, signals=signals)
+        return BatchView(number, state, 0, began_s, observation)
+
+    return DrillView(now_s=40, batches=(build_batch(1, BatchState.CLEAN, 0, 0), build_batch(2, last_state, 20, 37)))
+
+
+@pytest.mark.parametrize(
+    ("state", "text", "column"),
+    [
+        (BatchState.CLEAN, "12 s ago: ✓ no impact ▲ errors 37%, but outcomes are correct", "12s ago"),
+        (BatchState.RUNNING, "32 s ago: ✓ no impact ▲ errors 37% now, not checked yet", "latest"),
+    ],
+)
+def test_figures_have_their_age_and_errors_beside_no_impact_are_explained(state, text, column):
+    view = build_incident_view(state)
+    assert draw(summary, view).split() == text.split()
+    assert f"{column}   usual" in draw(metrics, view)
+
+
+def test_summary_omits_the_figures_from_before_the_page():
+    assert draw(summary, PAGING).split() == ["◌", "measuring", "the", "impact"]
+
+
+def test_pins_from_several_batches_name_them():
+    targets = ("3:ledger/payd:1", "4:ledger/payd:1")
+    view = replace(MITIGATED, pins=dict.fromkeys(targets, "charged"), pin_labels=dict.fromkeys(targets, "0:44 payd"))
+    assert "batch 3, 0:44 payd" in draw(pins, view)
+    assert "batch" not in draw(pins, MITIGATED)
 
 
 def test_wait_counts_down_in_the_summary_the_narration_and_the_resolve_dialog():

@@ -343,7 +343,7 @@ def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
     unscored = replace(
         QUIET, batches=(replace(QUIET.batches[0], state=BatchState.UNSCORED, violations=3), *batches("▸"))
     )
-    assert pane_text("drill_summary", unscored).startswith("○ not scored")
+    assert pane_text("drill_summary", unscored).startswith("28 s ago: ○ not scored")
     for view in (unscored, replace(unscored, pages=PAGING.pages, acknowledged_s=50.0)):
         assert "not scored because it had no valid result" in console_narrator.suggest_next_step(view, CONSOLE)[0]
 

@@ -17,6 +17,7 @@ from functools import partial
 from rich.cells import cell_len, chop_cells
 
 from cluster.text.durations import format_minutes
+from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.drill.trainee.search import SearchResult
@@ -39,6 +40,7 @@ ID_FREQUENCY_MAX = 0.3  # a value that occurs in more than this share of a batch
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # this many of the newest lines set the width of the origin column, so scrolling does not change it
 NARROW_INDENT = 10
+NOTE_ROOM_MIN = 2  # the rows that a note must leave, because a typical line wraps once at 80 columns
 CACHED_RESULTS_MAX = 64  # enough for two search results per participant in the largest team drill
 _FIELD_VALUE_WITH_DIGIT = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
@@ -72,13 +74,28 @@ _CACHE = _ResultCache()
 def find_matches(view: DrillView, ui: UiState) -> SearchResult:
     """Return the lines that match the current filters."""
     if is_searching_all_batches(ui):
-        return _search_all(view, ui.filter)
+        result = _search_all(view, ui.filter)
+        listed = listed_batch(view, ui)
+        return result if listed is None else result.only_batch(listed.number)
     state = ui.mode_state(DrillState)
     batch = view.shown_batch(state.batch)
     if batch is None:
         return SearchResult(ui.filter)
     key = "filter", ui.filter, state.batch, state.process_filter
     return _CACHE.get(key, (batch.observation, batch.number), partial(_filter_batch, batch, ui))
+
+
+def listed_batch(view: DrillView, ui: UiState) -> BatchView | None:
+    """Return the one batch whose lines are listed. Return None if a search lists every batch, or has found nothing."""
+    state = ui.mode_state(DrillState)
+    if not is_searching_all_batches(ui):
+        return view.shown_batch(state.batch)
+    if view.has_steady_traffic:  # its IDs are not reused; see `scenarios.drill.trainee.search`
+        return None
+    if selected := LineId.parse(state.selected_line_id):
+        return view.shown_batch(selected.batch)
+    number = _search_all(view, ui.filter).choose_batch(view.observed_batches)
+    return view.shown_batch(number) if number else None
 
 
 def matching_entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
@@ -179,7 +196,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = [row for _, row in _lay_out(view, ui, width, height - 1)] or [((_explain_empty_log(view, ui), "dim"),)]
     if is_log_grouped(ui):
         kinds = len(grouped_log.list_groups(view))
-        text: Row = ((count(kinds, "kind of line", "kinds of lines"), "dim"),) if kinds else ()
+        # Without the explanation, "×20 … order=order-1009" would read as 20 lines about that order.
+        label = f"{count(kinds, 'kind of line', 'kinds of lines')}, each with its latest example"
+        text: Row = ((label, "dim"),) if kinds else ()
         hint: Row = (("l ", "key"), ("all lines", "dim"))
     else:
         text, hint = _describe_lines(view, ui), (("esc ", "key"), ("back", "dim"))
@@ -196,11 +215,13 @@ def _describe_lines(view: DrillView, ui: UiState) -> Row:
     total = sum(found.counts.values())
     amount = count(total, "line") if total == len(found.entries) else f"last {len(found.entries)} of {total} lines"
     period = ("", "")
-    if is_searching_all_batches(ui):
-        amount = "searching…" if is_search_pending(view, ui) else amount
-    elif (batch := view.shown_batch(state.batch)) is not None:
+    is_searching = is_searching_all_batches(ui)
+    if is_searching and is_search_pending(view, ui):
+        amount = "searching…"
+    elif (batch := listed_batch(view, ui)) is not None:
         period = f" since {format_minutes(batch.began_s)}", "dim"
-        if later := [each for each in view.batches if each.began_s > batch.began_s and state.batch]:
+        later = [each for each in view.batches if each.began_s > batch.began_s]
+        if later and (state.batch or is_searching):
             period = f" from {format_minutes(batch.began_s)} to {format_minutes(later[0].began_s)}", "warn"
     filters = ((" of ", state.process_filter), (" matching ", ui.filter))
     return (
@@ -216,10 +237,28 @@ def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) ->
     return layout[line][0] if 0 <= line < len(layout) else None
 
 
-def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple[int, Row]]:
-    """Return the visible rows, each with the index of its log line."""
+def _lay_out(view: DrillView, ui: UiState, width: int, height: int) -> Sequence[tuple[int | None, Row]]:
+    """Return the visible rows, each with the index of its group or log line, if it has one."""
     if is_log_grouped(ui):
         return grouped_log.lay_out(view, ui, width, height)
+    note = _describe_other_batches(view, ui)
+    if note and height > NOTE_ROOM_MIN:
+        return [(None, note), *_lay_out_lines(view, ui, width, height - 1)]
+    return _lay_out_lines(view, ui, width, height)
+
+
+def _describe_other_batches(view: DrillView, ui: UiState) -> Row:
+    """Say why a search does not list all of its matches, and how to see the others."""
+    if not is_searching_all_batches(ui) or (listed := listed_batch(view, ui)) is None:
+        return ()
+    others = _search_all(view, ui.filter).list_other_batches(listed.number)
+    if not others:
+        return ()
+    more = count(len(others), "other batch has", "other batches have")
+    return ((f" One batch only, as each reuses the IDs. {more} matches: ", "dim"), ("←→", "key"))
+
+
+def _lay_out_lines(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple[int, Row]]:
     shown = matching_entries(view, ui)
     if not shown:
         return []

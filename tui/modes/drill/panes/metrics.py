@@ -94,7 +94,7 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     axis = TimeAxis(0, end_s, max(1, width - left - 2 * VALUE_WIDTH - 1))
     rule = rule_style(ui, PANE)
     title: Row = (("─", rule), render_title(ui, PANE, "METRICS"))
-    columns = (f"{'now':>{VALUE_WIDTH}}{'usual':>{VALUE_WIDTH}}", "dim")
+    columns = (f"{_label_values(view, shown):>{VALUE_WIDTH}}{'usual':>{VALUE_WIDTH}}", "dim")
     lines: list[Row] = [
         (*title, ("─" * (left - 1 - width_of(title)), rule), (" ", ""), *draw_ruler(axis, rule), columns)
     ]
@@ -110,6 +110,16 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
         lines += [((" " * left, ""), *row) for row in upper]
         lines.append(((" ", ""), deviation_arrow(each.direction), *name, *bottom, now, usual))
     return [*lines, ((f"{'   changes':<{left}}", "dim"), *_render_marks(view, axis))]
+
+
+def _label_values(view: DrillView, shown: list[Series]) -> str:
+    """Say when the values were measured."""
+    age_s = view.results_age_s
+    if age_s is None or all(each.is_live for each in shown):
+        return "now"
+    if any(each.is_live for each in shown):
+        return "latest"
+    return f"{age_s:.0f}s ago"
 
 
 def _drop_cells(row: Row, count: int) -> Row:

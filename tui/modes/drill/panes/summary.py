@@ -1,8 +1,12 @@
-"""The bar below the drill's title. It answers whether customers are affected, and how."""
+"""The bar below the drill's title. It answers whether customers are affected, and how.
+
+An incident's service is idle between batches. So the bar begins with the age of the last completed batch's figures, and
+marks those of the running batch with "now".
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
 from cluster.text.durations import format_minutes
@@ -38,16 +42,38 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.has_steady_traffic and (total := _count_impact(view)):
         answers.append((f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text"))
     kept = [*answers[:1], impact if impact and impact[1] == "good" else None]
+    age: Span | None = None
+    if answers and view.results_age_s is not None and not _has_outdated_results(view):
+        age = f"{view.results_age_s:.0f} s ago:", "dim"
+        kept.append(age)
+        answers.insert(0, age)
     if view.wait is not None:
         kept.append((f"◌ {view.wait.describe()}", "accent"))
         answers.insert(0, (f"◌ {view.wait.describe()}", "accent"))
+    return fit([_join_answers(answers, kept, age, width)], width, height, ascii=ui.ascii)
+
+
+def _join_answers(answers: list[Span], kept: Sequence[Span | None], age: Span | None, width: int) -> Row:
+    """Spread the answers over `width`, leaving out optional ones if necessary. `age` stays close to the next one."""
+    answers = [*answers]
     optional = [answer for answer in reversed(answers) if answer not in kept]
     for answer in sorted(optional, key=lambda answer: (answer[1] == "bad", answer[0][0] not in "✓○")):
         if width_of(answers) + GAP_MIN * len(answers) > width:
             answers.remove(answer)
+    if age is not None and width_of(answers) + GAP_MIN * (len(answers) - 1) > width:
+        answers.remove(age)  # a countdown is shown, which ends with new figures
     gap = " " * min(GAP_MAX, max(GAP_MIN, (width - width_of(answers)) // (len(answers) + 1)))
-    spans = [span for answer in answers for span in ((gap, ""), answer)]
-    return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
+    spans: list[Span] = [(" ", "")]
+    for answer in answers:
+        spans += [answer, (" " if answer == age else gap, "")]
+    return tuple(spans[:-1])
+
+
+def _has_outdated_results(view: DrillView) -> bool:
+    """Return whether an incident has paged, but the last completed batch is still a healthy one from before."""
+    if view.has_steady_traffic or not view.is_measuring_impact or not view.is_batch_running:
+        return False
+    return bool(view.completed_batches) and view.completed_batches[-1].state == BatchState.CLEAN
 
 
 def _is_replaced(impact: Span, view: DrillView) -> bool:
@@ -103,6 +129,8 @@ def _count_impact(view: DrillView) -> int:
 
 def _describe_requests(view: DrillView) -> Iterator[Span]:
     series = list_series(view)
+    if _has_outdated_results(view):  # their ticks would reassure
+        series = {name: each for name, each in series.items() if each.is_live}
     if (errors := series.get(ERRORS)) is not None:
         if errors.value is not None:
             share = errors.format(errors.value)
@@ -112,14 +140,34 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
             if not is_usual and (operation := find_failing_operation(view)):
                 percent = view.outcomes.error_percents[operation]
                 text = f"all {operation}s fail" if percent == 100 else f"{errors.format(percent)} of {operation}s fail"
-            if errors.value or not view.outcomes.missing_count:  # beside a loss, a tick would reassure
-                yield _judge(text if errors.value else "no errors", errors, 1)
+            if not is_usual and (explained := _explain_uncounted_errors(view, errors)):
+                yield explained, "warn"
+            elif errors.value or not view.outcomes.missing_count:  # beside a loss, a tick would reassure
+                yield _judge((text if errors.value else "no errors") + _mark_live(view, errors), errors, 1)
         elif view.is_alert_firing:
             yield "✖ no responses", "bad"
     for name, worse, label in ((LATENCY, 1, "p99"), (TRAFFIC, -1, "traffic")):
         if (each := series.get(name)) is not None and each.value is not None:
             usual = f" (usual {each.format(each.usual)})" if each.direction == worse else ""
-            yield _judge(f"{label} {each.format(each.value)}{usual}", each, worse)
+            yield _judge(f"{label} {each.format(each.value)}{_mark_live(view, each)}{usual}", each, worse)
+
+
+def _explain_uncounted_errors(view: DrillView, errors: Series) -> str:
+    """Describe the errors that would contradict "no impact" beside them. Return "" in any other case.
+
+    The incident's checker judges outcomes, not attempts. For example, a refund may fail twice and then be paid once.
+    """
+    impact = describe_impact(view)
+    if view.has_steady_traffic or not errors.value or impact is None or impact[1] != "good":
+        return ""
+    share = errors.format(errors.value)
+    if errors.is_live:
+        return f"▲ errors {share} now, not checked yet"
+    return f"▲ errors {share}, but outcomes are correct"
+
+
+def _mark_live(view: DrillView, series: Series) -> str:
+    return " now" if series.is_live and view.results_age_s is not None else ""
 
 
 def _judge(text: str, series: Series, worse: int) -> Span:
