@@ -37,10 +37,11 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from scenarios.drill.engine.choices import Choice
 from scenarios.drill.engine.questions import parse_answer
+from scenarios.drill.trainee.log_lines import LOG_FILE_PATTERN
+from scenarios.drill.trainee.log_lines import LineId as LineId
 from scenarios.spec.backends import server_names
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import parse_setting
-from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 
 
 class Verb(StrEnum):
@@ -85,31 +86,12 @@ _COMMAND_LINE = re.compile(
     r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE
 )
 _COMMENT = re.compile(r"(?:^|\s)#.*")
-_LOG_FILE = rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9_-]*"
-_LINE_ID = re.compile(rf"([0-9]{{1,9}}):({_LOG_FILE}):([0-9]{{1,9}})")
 _SEVERITY_ARGUMENT = re.compile(r"(?:sev[ -]?)?([123])", re.IGNORECASE)
 _SEVERITY_COMMAND = re.compile(r"sev-?[0-9]+", re.IGNORECASE)
 LATEST_RELEASE = "latest"
 NO_SHELL = "shell: only a drill with --servers has a shell"
 SERVER_FAMILY = "Real servers"  # the family in the spec of every server drill
 TEXT_CHARS_MAX = 500  # of a detail or a status update
-
-
-class LineId(msgspec.Struct, frozen=True):
-    """Identifies a log line by its batch, its file and its 1-based position in that file."""
-
-    batch: int
-    file: str
-    number: int
-
-    def __str__(self) -> str:
-        return f"{self.batch}:{self.file}:{self.number}"
-
-    @classmethod
-    def parse(cls, text: str) -> LineId | None:
-        """Parse `4:ledger/payd:12`. Return None for any other text."""
-        match = _LINE_ID.fullmatch(text)
-        return cls(int(match[1]), match[2], int(match[3])) if match else None
 
 
 class DrillAction(msgspec.Struct, frozen=True):
@@ -153,7 +135,7 @@ def is_v1_script(script: Sequence[DrillAction]) -> bool:
     """
     return is_v2_script(script) and not any(
         action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
-        or (action.verb == Verb.PIN and not re.fullmatch(_LOG_FILE, action.argument))
+        or (action.verb == Verb.PIN and not re.fullmatch(LOG_FILE_PATTERN, action.argument))
         for action in script
     )
 
@@ -283,7 +265,7 @@ def _parse_pin(argument: str, spec: IncidentSpec) -> str:
     file = file.removesuffix(".jsonl")
     if spec.scenario.family == SERVER_FAMILY and "/" not in file:  # LOG and the shell show only the name
         file = f"trace/{file.lower().removesuffix('.log')}"
-    if not re.fullmatch(_LOG_FILE, file):
+    if not re.fullmatch(LOG_FILE_PATTERN, file):
         raise UsageError(
             f"expected a log file such as history/w1 and a phrase, or a line such as 4:history/w1:12, not {argument!r}"
         )

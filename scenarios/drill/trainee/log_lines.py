@@ -14,8 +14,11 @@ from typing import AnyStr, Literal
 import msgspec
 
 from cluster.text.durations import format_minutes
+from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 
 Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
+LOG_FILE_PATTERN = rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9_-]*"
+_LINE_ID = re.compile(rf"([0-9]{{1,9}}):({LOG_FILE_PATTERN}):([0-9]{{1,9}})")
 _DIGIT = re.compile(r"\d")  # marks a word that varies between repetitions of a line, such as an ID or a duration
 _JSON_MESSAGE = re.compile(r'"msg":"([^"]*)"')  # etcd logs JSON objects
 _NUMBERED_ID = re.compile(r"[a-z].*\d$")  # such as p-4 or order=order-1001, but not a bare number
@@ -135,6 +138,23 @@ def _to_str(text: str | bytes) -> str:
 def normalize_phrase(phrase: str) -> str:
     """Return a search phrase in lower case, without surrounding quotes, slashes and spaces."""
     return phrase.strip("/\"'“” ").lower()
+
+
+class LineId(msgspec.Struct, frozen=True):
+    """Identifies a log line by its batch, its file and its 1-based position in that file."""
+
+    batch: int
+    file: str
+    number: int
+
+    def __str__(self) -> str:
+        return f"{self.batch}:{self.file}:{self.number}"
+
+    @classmethod
+    def parse(cls, text: str) -> LineId | None:
+        """Parse `4:ledger/payd:12`. Return None for any other text."""
+        match = _LINE_ID.fullmatch(text)
+        return cls(int(match[1]), match[2], int(match[3])) if match else None
 
 
 class LogEntry(msgspec.Struct, frozen=True, gc=False):

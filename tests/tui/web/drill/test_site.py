@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -62,8 +61,7 @@ async def test_consoles_are_separate_and_actions_are_shared(drill: SteppedDrill)
             await client.wait_for_text("Bob mitigate fencing=on")
             await client.wait_for_text(f"matching {phrase} ")
             await client.wait_until(lambda: "searching" not in client.text)  # noqa: B023
-            await client.send("key", key="home")
-            await client.wait_until(lambda: re.search(r"▸.0:0\d\.\d\d ", client.text))  # noqa: B023 - in the first batch
+            await client.wait_for_text("One batch only, as each reuses the IDs.")
 
 
 async def test_reconnecting_keeps_the_console_and_the_typed_text(drill: SteppedDrill) -> None:

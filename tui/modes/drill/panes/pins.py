@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.trainee.actions import LineId
+from scenarios.drill.trainee.log_lines import LineId
 from tui.modes.drill.panes.rendering import render_heading
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
