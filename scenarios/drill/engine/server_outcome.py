@@ -135,6 +135,7 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         comparison_caveats: What the comparison behind `leftovers` could not establish, such as a listing that failed.
         alert_peak: The finding of the alert's probe that has the highest figure, if its findings have figures.
         own_causes: If the causes file extends a shipped drill, the causes that it defines itself.
+        has_listings: False if the causes file says nothing about what to compare.
     """
 
     source: str
@@ -165,6 +166,7 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     comparison_caveats: tuple[str, ...] = ()
     alert_peak: str = ""
     own_causes: tuple[str, ...] = ()
+    has_listings: bool = True
 
     @property
     def unscored_changes(self) -> list[str]:

@@ -372,6 +372,7 @@ class ServerDriver:
             leftovers=self._leftovers,
             reverted=self._comparison.reverted,
             comparison_caveats=self._comparison.caveats,
+            has_listings=bool(list_scripts(self._drill.file)),
             alert_peak=measurements.find_alert_peak(cause.alert, self._observations.values()),
             own_causes=self._drill.own_causes,
             sent_by_second=sent,
