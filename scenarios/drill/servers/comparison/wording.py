@@ -14,7 +14,7 @@ from cluster.text.phrases import format_count, join_words
 from scenarios.drill.servers.comparison.differences import Difference
 from scenarios.drill.servers.comparison.listing import Item, Listing
 
-_CHARS_MAX = 160  # of a name or a value
+_CHARS_MAX = 1_000  # of a name or a value; a user's rules or a grant must fit whole, since any word can be the harm
 _COPIES_NAMED_MAX = 3
 # Only a name's last word counts: `masterauth` holds a secret, but `table tokens, rows` does not.
 _SECRET_NAME = re.compile(
