@@ -8,6 +8,7 @@ from collections.abc import Sequence
 import msgspec
 
 from cluster.text.columns import align_columns
+from scenarios.drill.report.lasting_changes import ChangeCount
 
 
 class Attempt(msgspec.Struct, frozen=True, kw_only=True):
@@ -16,6 +17,7 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         recover_s: The time from the page to the recovery; None if the service did not recover.
         caveats: The other reasons why the figures are not directly comparable, such as "level 1".
+        lasting_changes: None for a drill without servers.
     """
 
     date: str
@@ -24,6 +26,7 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True):
     impact_unit: str
     same_cause: bool
     caveats: tuple[str, ...]
+    lasting_changes: ChangeCount | None = None
 
     @property
     def recovery_text(self) -> str:
@@ -33,11 +36,16 @@ class Attempt(msgspec.Struct, frozen=True, kw_only=True):
 def format_attempts(attempts: Sequence[Attempt], width: int) -> list[str]:
     """Format the result of `list_attempts` as a table. A note that does not fit beside its row goes below it."""
     cells = [("attempt", "recovery", attempts[0].impact_unit)]
-    notes = ["", ", ".join(attempts[0].caveats)]
+    notes = [""]
     for index, attempt in enumerate(attempts):
         when = attempt.date if index else "this drill"
         cells.append((when, attempt.recovery_text, f"{attempt.impact:,}"))
-    notes += [", ".join(("same cause" if past.same_cause else "other cause", *past.caveats)) for past in attempts[1:]]
+        remarks = list(attempt.caveats)
+        if index:
+            remarks.insert(0, "same cause" if attempt.same_cause else "other cause")
+        if attempt.lasting_changes is not None and attempt.lasting_changes.needs_review:
+            remarks.append(attempt.lasting_changes.reservation)
+        notes.append(", ".join(remarks))
     lines = []
     for row, note in zip(align_columns(cells, "<>"), notes, strict=True):
         joined = f"{row}  {note}".rstrip()

@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterable
 
 from scenarios.drill.report.attempt_table import Attempt
+from scenarios.drill.report.lasting_changes import count_lasting_changes
 from scenarios.drill.report.results import find_spec, spec_for_reports
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
@@ -53,6 +54,7 @@ def measure_attempt(drill: SavedDrill, latest: SavedDrill) -> Attempt:
         impact_unit=meter.plural,
         same_cause=identify_cause(drill) == identify_cause(latest),
         caveats=tuple(text for text, applies in caveats.items() if applies),
+        lasting_changes=count_lasting_changes([drill]),
     )
 
 

@@ -18,6 +18,7 @@ import msgspec
 
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability
 from scenarios.drill.report.debrief.timeline import describe_plan
+from scenarios.drill.report.lasting_changes import ChangeCount, count_lasting_changes
 from scenarios.drill.report.results import Result, find_spec
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import PART_NAMES, Reason
@@ -47,6 +48,7 @@ class Summary(msgspec.Struct, frozen=True):
         weak_parts: The parts below `WEAK_PERCENT`, weakest first.
         deductions: The most frequent reasons for lost points.
         weak_families: The incident families (topics) whose mean score is below `WEAK_PERCENT`, weakest first.
+        lasting_changes: The total of the server drills; None if there are none.
     """
 
     name: str
@@ -60,6 +62,7 @@ class Summary(msgspec.Struct, frozen=True):
     weak_parts: dict[str, int]
     deductions: tuple[DeductionCount, ...]
     weak_families: dict[str, int]
+    lasting_changes: ChangeCount | None = None
 
 
 class Comparison(msgspec.Struct, frozen=True):
@@ -136,6 +139,7 @@ def _summarize(name: str, drills: Sequence[SavedDrill]) -> Summary:
         weak_parts=_select_weak_areas(part_percents),
         deductions=_frequent_deductions(drills),
         weak_families=_select_weak_areas(_mean_percents(family_shares)),
+        lasting_changes=count_lasting_changes(drills),
     )
 
 

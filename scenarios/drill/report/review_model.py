@@ -9,7 +9,7 @@ from typing import Literal
 
 import msgspec
 
-from cluster.text.phrases import format_count
+from scenarios.drill.report.lasting_changes import LastingChanges
 
 Tone = Literal["good", "bad", "warn", "text"]
 
@@ -46,7 +46,7 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
         read_count: The number of commands that only read, and are therefore not among the `steps`.
         other_count: The number of those that are not known to change anything, and after which nothing changed.
         findings: The state at the end: what is damaged, and which changes cost points.
-        unscored_changes: What else a server drill has left changed. No rule judges these, so the team should.
+        lasting_changes: What else a server drill has left changed. No rule judges these, so the team should.
         advice: The one thing to do better.
     """
 
@@ -66,9 +66,9 @@ class Review(msgspec.Struct, frozen=True, kw_only=True):
     questions: tuple[str, ...]
     alert_peak: str = ""
     other_count: int = 0
-    unscored_changes: tuple[str, ...] = ()
+    lasting_changes: LastingChanges | None = None
 
     @property
     def unscored_note(self) -> str:
         """The caveat that belongs beside the score, such as "4 changes not scored", or ""."""
-        return f"{format_count(len(self.unscored_changes), 'change')} not scored" if self.unscored_changes else ""
+        return "" if self.lasting_changes is None else self.lasting_changes.short_note

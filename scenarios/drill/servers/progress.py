@@ -9,6 +9,7 @@ from contextlib import suppress
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed
+from scenarios.drill.report.lasting_changes import ChangeCount, count_lasting_changes
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.servers.causes_file import read_causes_file
 from scenarios.drill.servers.definition import ServerDrill, find_files, load_server_drill
@@ -18,10 +19,14 @@ _EASIEST_FIRST = ("redis", "postgres", "etcd", "patroni")  # Patroni builds on P
 
 
 class Progress(msgspec.Struct, frozen=True):
-    """The number of a system's causes, and the best score for each solved one. It names no other cause."""
+    """The number of a system's causes, and the best score for each solved one. It names no other cause.
+
+    `lasting_changes` has those of the latest drill with that score.
+    """
 
     causes: int
     solved: dict[str, int]
+    lasting_changes: dict[str, ChangeCount | None] = {}
 
 
 def summarize_progress(history: Sequence[SavedDrill]) -> dict[str, Progress]:
@@ -39,11 +44,14 @@ def summarize_progress(history: Sequence[SavedDrill]) -> dict[str, Progress]:
 def _summarize_system(system: str, drills: Sequence[SavedDrill]) -> Progress:
     names = _list_causes(system, drills)
     solved: dict[str, int] = {}
+    changes: dict[str, ChangeCount | None] = {}
     for drill in drills:
         name = drill.log.plan.cause
         if name in names and drill.is_own_practice and drill.succeeded:
             solved[name] = max(drill.score.total, solved.get(name, 0))
-    return Progress(len(names), solved)
+            if drill.score.total == solved[name]:
+                changes[name] = count_lasting_changes([drill])
+    return Progress(len(names), solved, changes)
 
 
 def _list_causes(system: str, drills: Sequence[SavedDrill]) -> list[str]:

@@ -28,6 +28,7 @@ from scenarios.drill.report.comparison import (
     incident_family,
 )
 from scenarios.drill.report.debrief.score_breakdown import explain_penalties
+from scenarios.drill.report.lasting_changes import ChangeCount, find_lasting_changes, format_change_cell
 from scenarios.drill.report.results import Result, ResultSet
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.score import PART_NAMES
@@ -37,6 +38,8 @@ CsvRow = dict[str, str | float | None]
 
 _LEGEND = "TTA: time from page to acknowledgment. TTM: time from page to mitigation."
 _SCORE_PART_ABBREVIATIONS = {"recovery": "recov", "diagnosis": "diag", "evidence": "evid", "communication": "comms"}
+_TIGHT_ABBREVIATIONS = {**_SCORE_PART_ABBREVIATIONS, "impact": "imp", "penalty": "pen", "drills": "n"}
+_TIGHTEST_ABBREVIATIONS = {**_TIGHT_ABBREVIATIONS, "changes": "chg"}
 _CSV_COLUMNS = (
     "row",
     "name",
@@ -59,6 +62,11 @@ _CSV_COLUMNS = (
     "weak_parts",
     "deductions",
     "weak_families",
+    # New columns go last, because a spreadsheet may refer to the others by position.
+    "lasting_changes",
+    "risky_changes",
+    "compared",
+    "changes",
 )
 
 
@@ -108,8 +116,9 @@ def _wrap(text: str, first_prefix: str, next_prefix: str) -> list[str]:
 def _format_table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
     """Align a table whose first column is a name. Headings are abbreviated if it is wider than the terminal."""
     lines = _align_columns([headings, *rows])
-    if max(map(cell_len, lines)) > output_width():
-        lines = _align_columns([[_SCORE_PART_ABBREVIATIONS.get(heading, heading) for heading in headings], *rows])
+    for abbreviations in (_SCORE_PART_ABBREVIATIONS, _TIGHT_ABBREVIATIONS, _TIGHTEST_ABBREVIATIONS):
+        if max(map(cell_len, lines)) > output_width():
+            lines = _align_columns([[abbreviations.get(heading, heading) for heading in headings], *rows])
     return lines
 
 
@@ -125,6 +134,7 @@ def _format_exercise_lines(results: Sequence[Result]) -> Iterator[str]:
         f"{log.plan.slug}, seed {log.plan.seed}, level {log.plan.level}{cause}, scoring rules {log.rules_version}"
     )
     parts = [part for part in PART_NAMES if any(part in result.drill.score.max_points for result in results)]
+    has_servers = any(result.drill.log.servers is not None for result in results)
     rows = []
     for result in sorted(results, key=lambda item: (bool(exclusion_reason(item.drill)), -item.drill.score.total)):
         score = result.drill.score
@@ -136,12 +146,14 @@ def _format_exercise_lines(results: Sequence[Result]) -> Iterator[str]:
             (
                 result.person,
                 f"{total}*" if exclusion_reason(result.drill) else total,
+                *([format_change_cell(find_lasting_changes(result.drill))] if has_servers else []),
                 *(["–"] * len(points) if score.unscored_reason else points),
                 _format_seconds(score.times.acknowledge_s),
                 _format_seconds(score.times.recover_s),
             )
         )
-    yield from _format_table(("", "score", *(PART_NAMES[part] for part in parts), "penalty", "TTA", "TTM"), rows)
+    totals = ("score", "changes") if has_servers else ("score",)
+    yield from _format_table(("", *totals, *(PART_NAMES[part] for part in parts), "penalty", "TTA", "TTM"), rows)
 
 
 def _total_penalty_points(drill: SavedDrill) -> float:
@@ -160,18 +172,21 @@ def _list_labelled_summaries(comparison: Comparison) -> list[tuple[str, Summary]
 def _format_average_lines(comparison: Comparison) -> Iterator[str]:
     yield f"Averages, scoring rules {comparison.rules_version}"
     parts = list(comparison.overall.part_percents)
+    has_servers = comparison.overall.lasting_changes is not None
     rows = [
         (
             name,
             str(summary.drill_count),
             f"{summary.mean_score:.0f}",
+            *([format_change_cell(summary.lasting_changes)] if has_servers else []),
             *(f"{summary.part_percents[part]}%" if part in summary.part_percents else "–" for part in parts),
             _format_seconds(summary.ack_s),
             _format_seconds(summary.mitigate_s),
         )
         for name, summary in _list_labelled_summaries(comparison)
     ]
-    yield from _format_table(("", "drills", "score", *parts, "TTA", "TTM"), rows)
+    totals = ("score", "changes") if has_servers else ("score",)
+    yield from _format_table(("", "drills", *totals, *parts, "TTA", "TTM"), rows)
     if not comparison.same_drills:
         yield from _wrap(
             "The participants ran different incidents, seeds or levels, so the ranking is approximate.", "  ", "  "
@@ -186,6 +201,7 @@ def _format_weak_area_lines(comparison: Comparison) -> Iterator[str]:
             "parts": _format_percents(summary.weak_parts),
             "deductions": _format_deductions(summary),
             "families": _format_percents(summary.weak_families),
+            "to review": "" if summary.lasting_changes is None else summary.lasting_changes.note,
         }
         yield f"  {mask_controls(name)}{'' if any(areas.values()) else ': none'}"
         for label, text in areas.items():
@@ -242,6 +258,9 @@ def _build_drill_csv_row(result: Result) -> CsvRow:
         "recovered": int(score.recovered),
         "diagnosed": int(score.is_diagnosis_correct),
     }
+    if (changes := find_lasting_changes(drill)) is not None:
+        row |= _build_change_csv_cells(changes)
+        row["changes"] = " | ".join(f"{change.label}: {change.text}" for change in changes.changes)
     if not score.unscored_reason:
         row["score"] = score.total
         row["penalty_points"] = _total_penalty_points(drill)
@@ -266,4 +285,13 @@ def _build_summary_csv_row(row_kind: str, rules_version: int, summary: Summary) 
         "weak_parts": _format_percents(summary.weak_parts),
         "deductions": _format_deductions(summary),
         "weak_families": _format_percents(summary.weak_families),
+        **_build_change_csv_cells(summary.lasting_changes),
     }
+
+
+def _build_change_csv_cells(changes: ChangeCount | None) -> CsvRow:
+    if changes is None:
+        return {}
+    if changes.compared == "none" and not changes.count:  # a 0 would read as "no changes"
+        return {"compared": changes.compared}
+    return {"lasting_changes": changes.count, "risky_changes": changes.risky, "compared": changes.compared}

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import shlex
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 import click
@@ -27,6 +27,16 @@ if TYPE_CHECKING:
 
 _NO_DRILLS = "No saved drills. Start one with `faultline drill`."
 UNNAMED_TRAINEE = "me"  # the name shown for the user's own drills if they were saved without a trainee name
+_HISTORY_ALIGNMENT = {
+    "date": "<",
+    "incident": "<",
+    "score": ">",
+    "changes": ">",
+    "level": ">",
+    "seed": ">",
+    "recovered": "<",
+    "next due": "<",
+}
 
 
 @click.command("drills")
@@ -37,6 +47,7 @@ UNNAMED_TRAINEE = "me"  # the name shown for the user's own drills if they were 
 @click.option(
     "--score", "rescore", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
 )
+@click.option("--changes", is_flag=True, help="Print all that each server drill left changed, the riskiest first.")
 @click.option("--debrief", is_flag=True, help="Open the debrief screen of the latest drill.")
 @click.option("--postmortem", is_flag=True, help="Print the post-mortem of the latest drill, in Markdown.")
 @click.option("--timeline", is_flag=True, help="Print the full timeline of the latest drill, in Markdown.")
@@ -51,6 +62,7 @@ def command(
     files: tuple[str, ...],
     due: bool,
     rescore: bool,
+    changes: bool,
     debrief: bool,
     postmortem: bool,
     timeline: bool,
@@ -63,13 +75,11 @@ def command(
     that you have solved. With FILEs, compare scores and response times, and show the weak areas of each person and of
     the team. Each FILE is the output of `drill --out`, `drill --json` or `drills --json`, or a directory of such files.
     """
-    from scenarios.drill.report.comparison import compare
     from scenarios.drill.report.results import read_results
-    from tui.cli.drill.comparison import format_comparison
-    from tui.cli.drill.trends import format_trends, list_trends
+    from tui.cli.drill.lasting_changes import format_all_changes
 
-    if debrief + postmortem + timeline + due + rescore + as_csv > 1:
-        raise UsageError("choose only one of --due, --score, --debrief, --postmortem, --timeline and --csv")
+    if debrief + postmortem + timeline + due + rescore + changes + as_csv > 1:
+        raise UsageError("choose only one of --due, --score, --changes, --debrief, --postmortem, --timeline and --csv")
     other_formats = {"--debrief": debrief, "--postmortem": postmortem, "--timeline": timeline, "--csv": as_csv}
     for option, is_given in other_formats.items():
         if as_json and is_given:
@@ -86,15 +96,10 @@ def command(
         _rescore_and_print(found, as_json=as_json)
     elif as_csv:
         _print_csv(found)
+    elif changes:
+        print_result(_build_results_json(found.results), lambda: format_all_changes(found.results), as_json=as_json)
     elif files:
-        trends = list_trends(found.results)
-        document = {
-            **_build_results_json(found.results),
-            "comparisons": compare(found.results),
-            "duplicates": found.duplicates,
-            "trends": trends,
-        }
-        print_result(document, lambda: "\n".join([format_comparison(found), *format_trends(trends)]), as_json=as_json)
+        _print_comparison(found, files, as_json=as_json)
     elif due:
         _print_due(drills, as_json=as_json)
     else:
@@ -119,7 +124,38 @@ def _build_results_json(results: Sequence[Result]) -> dict[str, object]:
     The field `names` lists each drill's trainee. It is needed because a trainee's name may come from the name of the
     drill's file, and is then missing from the drill itself.
     """
-    return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
+    return {
+        "drills": _build_drills_json(result.drill for result in results),
+        "names": [result.person for result in results],
+    }
+
+
+def _build_drills_json(drills: Iterable[SavedDrill]) -> list[dict[str, object]]:
+    from tui.cli.drill.report import build_result_json
+
+    return [build_result_json(drill) for drill in drills]
+
+
+def _print_comparison(found: ResultSet, files: Sequence[str], *, as_json: bool) -> None:
+    from scenarios.drill.report.comparison import compare
+    from tui.cli.drill.comparison import format_comparison
+    from tui.cli.drill.lasting_changes import explain_change_column, format_risky_changes
+    from tui.cli.drill.trends import format_trends, list_trends
+
+    trends = list_trends(found.results)
+    document = {
+        **_build_results_json(found.results),
+        "comparisons": compare(found.results),
+        "duplicates": found.duplicates,
+        "trends": trends,
+    }
+
+    def format_text() -> str:
+        # The changes come last, so that they stay on the screen.
+        changes = [*format_risky_changes(found.results), *explain_change_column(found.results, files)]
+        return "\n".join([format_comparison(found), *format_trends(trends), *changes])
+
+    print_result(document, format_text, as_json=as_json)
 
 
 def _find_newest(drills: Sequence[SavedDrill], purpose: str) -> SavedDrill:
@@ -199,6 +235,7 @@ def _recompute_score(drill: SavedDrill) -> SavedDrill:
 def _print_history(results: Sequence[Result], *, as_json: bool) -> None:
     from scenarios.drill.report.practice import due_times_by_slug
     from scenarios.drill.servers.progress import summarize_progress
+    from tui.cli.drill.lasting_changes import explain_change_column
     from tui.cli.drill.trends import format_trends, list_trends
 
     drills = [result.drill for result in results]
@@ -206,12 +243,13 @@ def _print_history(results: Sequence[Result], *, as_json: bool) -> None:
     progress = summarize_progress(drills)
     when = {slug: _format_day(at_s) for slug, at_s in due_times_by_slug(drills).items()}
     print_result(
-        {"drills": drills, "due": when, "progress": progress, "trends": trends},
+        {"drills": _build_drills_json(drills), "due": when, "progress": progress, "trends": trends},
         lambda: "\n".join(
             [
                 _format_history(drills, when),
                 *format_trends(trends),
                 *_format_progress(progress),
+                *explain_change_column(results),
                 *_describe_resumable_drills(),
             ]
         ),
@@ -220,11 +258,16 @@ def _print_history(results: Sequence[Result], *, as_json: bool) -> None:
 
 
 def _format_progress(progress_by_system: dict[str, Progress]) -> list[str]:
-    cells = [("system", "solved", "cause", "best score")]
+    from scenarios.drill.report.lasting_changes import format_change_cell
+
+    cells = [("system", "solved", "cause", "best score", "changes")]
     for system, progress in progress_by_system.items():
         heading = (mask_controls(system), f"{len(progress.solved)} of {progress.causes}")
-        solved = [(mask_controls(name), str(score)) for name, score in progress.solved.items()]
-        for cause in solved or [("", "")]:
+        solved = [
+            (mask_controls(name), str(score), format_change_cell(progress.lasting_changes[name]))
+            for name, score in progress.solved.items()
+        ]
+        for cause in solved or [("", "", "")]:
             cells.append((*heading, *cause))
             heading = ("", "")
     return ["", *align_columns(cells, "<<<>")] if progress_by_system else []
@@ -245,15 +288,21 @@ def _describe_resumable_drills() -> Iterable[str]:
 def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     from scenarios.catalog import load_specs
     from scenarios.drill.report.practice import due_times_by_slug, list_due_drills
+    from scenarios.drill.report.results import Result
+    from tui.cli.drill.lasting_changes import explain_change_column
 
     now_s = time.time()
     when = due_times_by_slug(drills)
     due_drills = list_due_drills(load_specs(), drills, now_s)
     due = {drill.log.plan.slug: _format_day(when[drill.log.plan.slug]) for drill in due_drills}
-    document = {"drills": due_drills, "due": due}
-    print_result(
-        document, lambda: _format_history(due_drills, due) if due_drills else _describe_next_due(when), as_json=as_json
-    )
+
+    def format_text() -> str:
+        if not due_drills:
+            return _describe_next_due(when)
+        legend = explain_change_column([Result(drill.responder_label, drill) for drill in due_drills])
+        return "\n".join([_format_history(due_drills, due), *legend])
+
+    print_result({"drills": _build_drills_json(due_drills), "due": due}, format_text, as_json=as_json)
     for drill in () if as_json else due_drills:
         if drill.log.servers is not None:
             command = f"faultline drill --servers {shlex.quote(drill.log.servers.source)}"
@@ -271,31 +320,41 @@ def _describe_next_due(due_s_by_slug: dict[str, float]) -> str:
 def _format_history(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str]) -> str:
     if not drills:
         return _NO_DRILLS
-    lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d %H:%M")
+    has_servers = any(drill.log.servers is not None for drill in drills)
+    omitted = set() if has_servers else {"changes"}
+    lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d %H:%M", omitted)
     if max(map(len, lines)) > output_width():  # too wide: drop the time of day
-        lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d")
+        lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d", omitted)
+    for column in ("level", "seed"):
+        if has_servers and max(map(len, lines)) > output_width():  # make room for the changes
+            omitted.add(column)
+            lines = _format_table(drills, due_text_by_slug, "%Y-%m-%d", omitted)
     return "\n".join([*lines, *_format_comparability_notes(drills), *_format_interruption_note(drills)])
 
 
-def _format_table(drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str], date_format: str) -> list[str]:
-    """Format the drills as a table with a header row. `date_format` is the `strftime` format of the date column."""
-    cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
+def _format_table(
+    drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str], date_format: str, omitted: Collection[str]
+) -> list[str]:
+    """Format the drills as a table without the `omitted` columns. `date_format` is a format of `strftime`."""
+    from scenarios.drill.report.lasting_changes import find_lasting_changes, format_change_cell
+
+    columns = [column for column in _HISTORY_ALIGNMENT if column not in omitted]
+    cells = [columns]
     newest_rules = _newest_rules_version(drills)
     for drill in drills:
-        at = time.strftime(date_format, time.localtime(drill.at_s))
         plan = drill.log.plan
-        cells.append(
-            (
-                at,
-                mask_controls(plan.slug),
-                _format_points(drill, newest_rules),
-                str(plan.level),
-                str(plan.seed),
-                _format_recovery(drill),
-                due_text_by_slug.get(plan.slug, ""),
-            )
-        )
-    return align_columns(cells, "<<>>><<")
+        row = {
+            "date": time.strftime(date_format, time.localtime(drill.at_s)),
+            "incident": mask_controls(plan.slug),
+            "score": _format_points(drill, newest_rules),
+            "changes": format_change_cell(find_lasting_changes(drill)),
+            "level": str(plan.level),
+            "seed": str(plan.seed),
+            "recovered": _format_recovery(drill),
+            "next due": due_text_by_slug.get(plan.slug, ""),
+        }
+        cells.append([row[column] for column in columns])
+    return align_columns(cells, "".join(_HISTORY_ALIGNMENT[column] for column in columns))
 
 
 def _format_day(at_s: float) -> str:

@@ -40,6 +40,7 @@ from scenarios.drill.report.debrief.score_breakdown import (
     explain_penalties,
 )
 from scenarios.drill.report.debrief.timeline import describe_plan, describe_scales
+from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.results import find_spec, spec_for_reports
 from scenarios.drill.report.review_model import Review
@@ -70,10 +71,12 @@ def format_drill_report(drill: SavedDrill, history: Sequence[SavedDrill] = ()) -
         *(("skipped", line) for line in drill.log.skipped_script_lines),
     ]
     review = build_review(drill, spec)
-    headline = _wrap(", ".join(filter(None, (_format_headline(drill), review.unscored_note))))
+    headline = _wrap(format_headline(drill))
+    changes = () if review.lasting_changes is None else review.lasting_changes.list_entries()
     explanations = (describe_key_signal(spec), " ".join(spec.drill.lesson.split()))
     paragraphs = [
         [headline, *_format_score_lines(drill, spec)],
+        [_wrap(f"  {label:<10}  {text}") for label, text in changes],
         [_wrap(f"  {label:<10}  {text}") for label, text in _list_review_fields(drill, review)],
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
         *(wrap_words(mask_controls(text), output_width()) for text in explanations if text),
@@ -82,19 +85,22 @@ def format_drill_report(drill: SavedDrill, history: Sequence[SavedDrill] = ()) -
         paragraphs.append([f"  {mask_controls(line)}" for line in format_attempts(attempts, output_width() - 2)])
     if sys.stdout.isatty():  # the first line scrolls off a small terminal
         paragraphs.append([headline])
-    return "\n\n".join("\n".join(lines) for lines in paragraphs)
+    return "\n\n".join("\n".join(lines) for lines in paragraphs if lines)
 
 
 def _wrap(line: str) -> str:
     return wrap_labelled(mask_controls(line))
 
 
-def _format_headline(drill: SavedDrill) -> str:
+def format_headline(drill: SavedDrill) -> str:
+    """Return a line such as `redis-drill: 100 of 100, 2 changes not scored (1 risky)`."""
     plan = drill.log.plan
     name = plan.slug if drill.ended else f"{plan.slug} ({drill.stop_label})"
     if drill.score.unscored_reason:
         return f"{name}: not scored: {drill.score.unscored_reason}"
-    return f"{name}: {drill.score.total} of 100"
+    headline = f"{name}: {drill.score.total} of 100"
+    changes = find_lasting_changes(drill)
+    return f"{headline}, {changes.note}" if changes is not None and changes.needs_review else headline
 
 
 def _format_score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
@@ -198,6 +204,14 @@ def _list_change_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple
         yield "fix", f"{join_names(drill.minimal_fix)} (minimal fix)"
 
 
+def build_result_json(drill: SavedDrill) -> dict[str, Any]:
+    """Build the JSON of a saved drill, with the lasting changes of a server drill."""
+    result = asdict(drill)
+    if (changes := find_lasting_changes(drill)) is not None:
+        result["lasting_changes"] = changes
+    return result
+
+
 def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     """Build the JSON report: the saved drill, the outcome of each change, and the minimal fix if it is known."""
     effects = with_effects(drill).effects
@@ -215,7 +229,7 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
                 "why": served_note,
             }
         )
-    report = {**asdict(drill), "changed": changed, "cure": with_effects(drill).minimal_fix}
+    report = {**build_result_json(drill), "changed": changed, "cure": with_effects(drill).minimal_fix}
     if drill.log.members:
         report["participants"] = list_participants(drill.log)
     return report

@@ -13,9 +13,10 @@ from cluster.text.columns import align_columns
 from cluster.text.plaintext import mask_controls
 from scenarios.drill.report.attempt_table import Attempt
 from scenarios.drill.report.attempts import identify_cause, measure_attempt
+from scenarios.drill.report.lasting_changes import format_change_cell
 from scenarios.drill.report.results import Result
 from scenarios.drill.report.saved_drill import SavedDrill
-from tui.cli.wrapping import wrap_labelled
+from tui.cli.wrapping import output_width, wrap_labelled
 
 _ATTEMPTS_SHOWN_MAX = 3  # more do not fit in 80 columns
 
@@ -51,16 +52,30 @@ def _table_key(trend: Trend) -> tuple[str, str, str]:
 def format_trends(trends: Sequence[Trend]) -> Iterator[str]:
     """Yield a table for each incident and responder, with a row such as `disk_full  200 s → 35 s  1,200 → 268`."""
     for (incident, name, unit), group in groupby(trends, _table_key):
-        cells = [("cause", "time to recover", mask_controls(unit))]
-        caveats: list[str] = []
-        for trend in group:
-            shown = trend.attempts[-_ATTEMPTS_SHOWN_MAX:]
-            times = " → ".join(attempt.recovery_text + ("*" if attempt.caveats else "") for attempt in shown)
-            impacts = " → ".join(f"{attempt.impact:,}" for attempt in shown)
-            cells.append((mask_controls(trend.cause or "(unsolved)"), times, impacts))
-            caveats += [text for attempt in shown for text in attempt.caveats]
+        rows = list(group)
+        for attempt_count in range(_ATTEMPTS_SHOWN_MAX, 0, -1):
+            table = _format_table(rows, unit, attempt_count)
+            if max(map(cell_len, table)) <= output_width():
+                break
         yield ""
         yield wrap_labelled(mask_controls(f"Latest attempts at {incident}{name and f' by {name}'}, oldest first"))
-        yield from align_columns(cells, indent="  ", width_of=cell_len)
-        if caveats:
-            yield wrap_labelled(mask_controls(f"  * not directly comparable: {', '.join(dict.fromkeys(caveats))}"))
+        yield from table
+        shown = [attempt for trend in rows for attempt in trend.attempts[-attempt_count:]]
+        if caveats := dict.fromkeys(text for attempt in shown for text in attempt.caveats):
+            yield wrap_labelled(mask_controls(f"  * not directly comparable: {', '.join(caveats)}"))
+
+
+def _format_table(trends: Sequence[Trend], impact_unit: str, attempt_count: int) -> list[str]:
+    has_servers = any(trend.attempts[-1].lasting_changes is not None for trend in trends)
+    cells = [["cause", "time to recover", mask_controls(impact_unit)]]
+    if has_servers:
+        cells[0].append("changes")
+    for trend in trends:
+        shown = trend.attempts[-attempt_count:]
+        times = " → ".join(attempt.recovery_text + ("*" if attempt.caveats else "") for attempt in shown)
+        impacts = " → ".join(f"{attempt.impact:,}" for attempt in shown)
+        row = [mask_controls(trend.cause or "(unsolved)"), times, impacts]
+        if has_servers:
+            row.append(" → ".join(format_change_cell(attempt.lasting_changes) for attempt in shown))
+        cells.append(row)
+    return align_columns(cells, indent="  ", width_of=cell_len)

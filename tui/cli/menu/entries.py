@@ -18,6 +18,7 @@ from cluster.text.escaping import quote_path
 from scenarios.catalog import CatalogEntry, command_argument, list_entries, load_incident
 from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.engine.resumable import is_active_checkpoint
+from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.saved_drill import read as read_drill
 from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.systems import SYSTEMS
@@ -164,6 +165,8 @@ def _list_newest(
 def _summarize_drill(path: Path) -> tuple[str, str]:
     drill = read_drill(path)
     score = "not scored" if drill.score.unscored_reason else f"{drill.score.total} of 100"
+    if (changes := find_lasting_changes(drill)) is not None and changes.needs_review:
+        score += f", {changes.reservation}"
     return drill.log.plan.slug, f"Drill {'report' if drill.ended else drill.stop_label}: {score}"
 
 

@@ -62,6 +62,8 @@ def build_debrief(
     score = drill.score
     meter = ImpactMeter.for_drill(log, spec.drill)
     severity = last_action(log.actions, Verb.SEVERITY)
+    review = build_review(drill, spec)
+    changes = () if review.lasting_changes is None else review.lasting_changes.list_entries()
     return Debrief(
         slug=spec.slug,
         title=spec.scenario.title,
@@ -71,7 +73,7 @@ def build_debrief(
         unscored_reason=score.unscored_reason,
         recovered=score.recovered,
         parts=tuple(ScorePart(*part) for part in explain_parts(drill, spec)),
-        review=build_review(drill, spec),
+        review=review,
         events=tuple(sorted([*build_timeline(log, spec.drill), *_list_faults(log)], key=lambda event: event[0])),
         root_cause=log.plan.root_cause,
         diagnosis=score.diagnosis,
@@ -92,7 +94,7 @@ def build_debrief(
         severity=int(severity.action.argument) if severity is not None else None,
         expected_severity=spec.drill.severity,
         servers=log.servers,
-        repair_facts=tuple(list_repair_facts(log)),
+        repair_facts=(*changes, *list_repair_facts(log)),
         attempts=list_attempts(drill, history),
     )
 

@@ -38,7 +38,7 @@ _ADVICE = {
         *(Reason.NEEDLESS_CHANGE, Reason.HARMFUL_CHANGE, Reason.NEEDLESS_RESTART, Reason.WRONG_REPAIR),
     ),
     "Read the logs and the recent changes before you ask for a hint": (Reason.HINT,),
-    "After a mitigation, remove the cause too, or the incident will return": (Reason.CAUSE_REMAINS,),
+    "Remove the cause itself, and check that your repair does no damage": (Reason.CAUSE_REMAINS,),
     "Restore the replicas and safeguards before you resolve": (Reason.CLUSTER_DAMAGED,),
     "Find out where the acknowledged writes are before you delete or replace anything": (Reason.DATA_LOSS,),
 }

@@ -13,6 +13,7 @@ from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.report.debrief import repairs
 from scenarios.drill.report.debrief.advice import choose_advice, list_questions
 from scenarios.drill.report.debrief.steps import list_steps
+from scenarios.drill.report.lasting_changes import LastingChanges, find_lasting_changes
 from scenarios.drill.report.review_model import ImpactPeriod, Review, Statement
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
@@ -31,13 +32,14 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
     steps = list_steps(log, meter)
     chart, scale = _build_chart(log, meter)
     outcome = log.servers
+    changes = find_lasting_changes(saved)
     # A server drill's diagnosis is worded to fit every seed. Its trigger names the culprit.
     cause = (outcome is not None and spec.drill.trigger) or log.plan.root_cause
     commands = repairs.list_commands(log)
     read_count = sum(is_read_only(record.action.argument) for record in commands)
     other_count = len(commands) - read_count - sum(len(step.actions) for step in steps) if commands else 0
     return Review(
-        answers=tuple(_list_answers(saved)),
+        answers=tuple(_list_answers(saved, changes)),
         cause=" ".join(cause.split()).removesuffix(".") + ".",
         wrong_diagnosis="" if score.is_diagnosis_correct else score.diagnosis,
         impact=_describe_impact(log, meter),
@@ -53,11 +55,11 @@ def build_review(saved: SavedDrill, spec: IncidentSpec) -> Review:
         advice=choose_advice(saved),
         questions=list_questions(saved, spec, steps),
         alert_peak="" if outcome is None else outcome.alert_peak,
-        unscored_changes=() if outcome is None else tuple(outcome.unscored_changes),
+        lasting_changes=changes,
     )
 
 
-def _list_answers(saved: SavedDrill) -> Iterator[Statement]:
+def _list_answers(saved: SavedDrill, changes: LastingChanges | None) -> Iterator[Statement]:
     score = saved.score
     outcome = saved.log.servers
     if not score.recovered:
@@ -78,8 +80,12 @@ def _list_answers(saved: SavedDrill) -> Iterator[Statement]:
         yield Statement("cluster damaged", "bad")
     elif outcome.is_cause_gone is None:
         yield Statement("repair not verified", "warn")
+    elif not outcome.is_cause_gone:
+        yield Statement("cause still present", "bad")
+    elif changes is not None and changes.needs_review:
+        yield Statement(f"cause removed, {changes.reservation}", "warn")
     else:
-        yield Statement("cause removed", "good") if outcome.is_cause_gone else Statement("cause still present", "bad")
+        yield Statement("cause removed", "good")
 
 
 def _describe_impact(log: DrillLog, meter: ImpactMeter) -> str:
@@ -134,7 +140,7 @@ def _list_server_findings(log: DrillLog, outcome: ServerOutcome) -> Iterator[Sta
     if trial is not None and trial.verdict == "passed":
         yield Statement(f"trial: {repairs.describe_trial(trial)}", "good")
     yield from (Statement(text, "warn") for text in outcome.comparison_caveats)
-    if outcome.leftovers == () and not outcome.comparison_caveats:
+    if outcome.leftovers == () and outcome.has_listings and not outcome.comparison_caveats:
         yield Statement("no needless change was found", "good")
 
 

@@ -10,6 +10,8 @@ from typing import NamedTuple
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES
+from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 from scenarios.drill.scoring.rules.v1 import RECOVERY_TARGET_FACTOR
@@ -21,6 +23,8 @@ from scenarios.drill.scoring.score import (
     IMPACT_PART,
     PART_NAMES,
     RECOVERY_PART,
+    Deduction,
+    Reason,
     Score,
 )
 from scenarios.drill.scoring.scorer import list_late_batches
@@ -58,7 +62,25 @@ def explain_penalties(saved: SavedDrill) -> list[tuple[float, str]]:
     score = saved.score
     if saved.log.rules_version == 1 and score.hints:
         return [(HINT_COST * score.hints, format_count(score.hints, "hint"))]
-    return [(penalty.points, penalty.text) for penalty in score.penalties]
+    return [(penalty.points, _explain_penalty(penalty, saved.log.servers)) for penalty in score.penalties]
+
+
+def _explain_penalty(penalty: Deduction, outcome: ServerOutcome | None) -> str:
+    """Name what a final check found. A cause's check also fails a repair that did damage, which is no mitigation."""
+    if outcome is None:
+        return penalty.text
+    if penalty.code == Reason.CAUSE_REMAINS:
+        finding = describe_trial(outcome.trial) if outcome.trial else outcome.cause_finding
+        if finding:
+            return f"impact and recovery points halved, because the repair failed its check: {finding}"
+    if penalty.code == Reason.CLUSTER_DAMAGED and outcome.inspection is not None:
+        problems = [damage.problem for damage in outcome.inspection.damage]
+        failover = outcome.inspection.failover
+        if failover is not None and failover.has_failed:
+            problems.append(f"failover test: {describe_failover(failover)}")
+        if problems:
+            return f"{penalty.text} ({'; '.join(problems)})"
+    return penalty.text
 
 
 def explain_incomparability(saved: SavedDrill) -> str:

@@ -21,7 +21,6 @@ from scenarios.drill.report.debrief.repairs import (
     describe_alert_peak,
     list_commands,
     list_final_findings,
-    list_lasting_changes,
 )
 from scenarios.drill.report.debrief.score_breakdown import explain_incomparability, explain_parts, explain_penalties
 from scenarios.drill.report.debrief.timeline import (
@@ -138,7 +137,11 @@ def _describe_status(facts: IncidentFacts) -> str:
         status = "recovered, but not marked as resolved"
     else:
         status = "ongoing" if facts.is_ongoing else "recovery not confirmed"
-    return status if facts.drill.ended else f"{status} (the drill was {facts.drill.stop_label})"
+    if not facts.drill.ended:
+        return f"{status} (the drill was {facts.drill.stop_label})"
+    if facts.lasting_changes is not None and facts.lasting_changes.needs_review:
+        return f"{status}; {facts.lasting_changes.reservation} (see “Left changed”)"
+    return status
 
 
 def _summary_section(facts: IncidentFacts) -> Iterator[str]:
@@ -156,8 +159,8 @@ def _summary_section(facts: IncidentFacts) -> Iterator[str]:
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
     if facts.log.servers is not None:
         findings = [f"{capitalize(label)}: {text}" for label, text in list_final_findings(facts.log)]
-        if changes := facts.log.servers.unscored_changes:
-            findings.append(f"Not scored: {format_count(len(changes), 'lasting change')}, listed under “Left changed”")
+        if facts.lasting_changes is not None and facts.lasting_changes.needs_review:
+            findings.append(f"To review: {facts.lasting_changes.note}; see “Left changed”")
         yield _format_bullets(map(escape_markdown, findings))
     if note := last_note(facts.log):
         yield escape_markdown(
@@ -473,12 +476,13 @@ def _commands_section(facts: IncidentFacts) -> Iterator[str]:
 
 
 def _lasting_changes_section(facts: IncidentFacts) -> Iterator[str]:
-    servers = facts.log.servers
-    if servers is None or not (entries := list(list_lasting_changes(servers))):
+    changes = facts.lasting_changes
+    if changes is None or not (entries := list(changes.list_entries())):
         return
-    yield "These differences between the start and the end are not scored. Review whether each change should stay."
+    if changes.count:
+        yield "These differences between the start and the end are not scored. Review whether each change should stay."
     yield _format_bullets(escape_markdown(f"{capitalize(label)}: {text}") for label, text in entries)
-    if servers.reverted:
+    if changes.reverted:
         yield "A reverted item is again as it was before the incident."
 
 
@@ -508,8 +512,11 @@ def _score_section(facts: IncidentFacts) -> Iterator[str]:
         return
     caveat = explain_incomparability(facts.drill)
     total = f"{score.total} of 100 under scoring rules {facts.log.rules_version}."
-    if facts.log.servers is not None and (changes := facts.log.servers.unscored_changes):
-        total += f" It does not judge {format_count(len(changes), 'lasting change')}."
+    if (changes := facts.lasting_changes) is not None:
+        if changes.count:
+            total += f" It does not judge {format_count(changes.count, 'lasting change')}."
+        if changes.compared != "full":
+            total += " The servers were not compared in full, so some changes may be unknown."
     if facts.log.is_team_effort:
         total += " The score is for the whole team."
     yield escape_markdown(f"{total} {as_sentence(f'Not comparable with other scores: {caveat}')}" if caveat else total)

@@ -23,6 +23,7 @@ from scenarios.drill.engine.driver import APPLIED_IMMEDIATELY
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES, clean_streak_start_s, is_resolve_accepted
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.operations import REPAIR
+from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
 from scenarios.drill.scoring.scorer import mitigation_time_s
@@ -47,6 +48,7 @@ class IncidentFacts:
         page_s: When the first alert fired, if one did.
         responder_noun: How a sentence refers to the trainees: "responder" or "team".
         is_lab: Whether this is the lab drill.
+        lasting_changes: None for a drill without servers.
     """
 
     def __init__(self, drill: SavedDrill, spec: IncidentSpec) -> None:
@@ -54,6 +56,7 @@ class IncidentFacts:
         self.spec = spec
         self.log = log = drill.log
         self.is_lab = log.plan.slug == LAB
+        self.lasting_changes = find_lasting_changes(drill)
         self.responder_noun = "team" if log.is_team_effort else "responder"
         self.meter = ImpactMeter.for_drill(log, spec.drill)
         not_clean = list_unclean_batches(log)

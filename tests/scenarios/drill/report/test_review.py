@@ -9,6 +9,7 @@ from scenarios.drill.report.debrief.advice import ADVICE_BY_REASON
 from scenarios.drill.report.debrief.review import build_review
 from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.review_model import Statement
+from scenarios.drill.report.saved_drill import FORMAT
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.servers.application import Request
 from scenarios.drill.servers.measurements import count_by_second, find_outages
@@ -45,7 +46,7 @@ def build_server_drill(failures, commands, *, are_slow=False, **fields):
         ActionRecord(at_s, DrillAction(Verb.SHELL, text), exit_code=0, ended_s=at_s + 0.5) for at_s, text in commands
     )
     drill = build_drill("..✖✖✖✓✓✓")
-    return replace(drill, log=replace(drill.log, actions=actions, servers=outcome))
+    return replace(drill, format=FORMAT, log=replace(drill.log, actions=actions, servers=outcome))
 
 
 def list_sequels(review):
@@ -126,14 +127,14 @@ def test_reports_list_the_lasting_changes_and_the_peak_of_the_alert():
     )
     postmortem = render_postmortem(drill, drill.spec)
     assert postmortem.partition("## Left changed")[2].split("\n\n")[2].splitlines() == [
-        "- Changed: table cards: removed",
+        "- Removal: table cards: removed",
         "- Changed: key: added",
         "- Reverted: fsync: now on (was off)",
         "- Caveat: users not compared: refused",
     ]
     assert "Duplicates at its peak: duplicate orders: 135" in postmortem.partition("## Impact")[2]
     assert "It does not judge 2 lasting changes." in postmortem
-    assert format_drill_report(drill).splitlines()[0].endswith("of 100, 2 changes not scored")
+    assert format_drill_report(drill).splitlines()[0].endswith("of 100, 2+ changes not scored (1 risky)")
     assert build_review(drill, drill.spec).findings == (Statement("users not compared: refused", "warn"),)
 
 
@@ -178,7 +179,7 @@ def test_findings_put_what_cost_points_first():
         ("trial: after a stall, the storm returned", "bad"),
         ("5.13 is still rolled back", "bad"),
     ]
-    assert (review.unscored_changes, review.unscored_note) == (("app has pool 8",), "1 change not scored")
+    assert [change.text for change in review.lasting_changes.changes] == ["app has pool 8"]
     assert review.answers[-1].text == "cause still present"
 
 

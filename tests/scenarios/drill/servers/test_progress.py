@@ -1,6 +1,7 @@
 """The solved causes that `drills` lists, and the cause that a drill without a seed gets."""
 
 import json
+from unittest.mock import ANY
 
 import pytest
 from click.testing import CliRunner
@@ -89,20 +90,21 @@ def test_drills_names_only_the_solved_causes(save_history):
         replace(build("replica_auth"), ended=False, stop_reason=QUIT),
     )
     text = CliRunner().invoke(drills.command).stdout
-    assert f"redis 1 of {len(REDIS_CAUSES)} maxmemory 95 etcd 0 of" in " ".join(text.split())
+    assert f"redis 1 of {len(REDIS_CAUSES)} maxmemory 95 ? etcd 0 of" in " ".join(text.split())
     assert [name for name in REDIS_CAUSES if name in text] == ["maxmemory"]
     document = json.loads(CliRunner().invoke(drills.command, ["--json"]).stdout)
-    assert document["progress"]["redis"] == {"causes": len(REDIS_CAUSES), "solved": {"maxmemory": 95}}
+    progress = document["progress"]["redis"]
+    assert (progress["causes"], progress["solved"]) == (len(REDIS_CAUSES), {"maxmemory": 95})
 
 
 @needs("redis-server")
 def test_users_file_is_counted_apart_from_the_shipped_system(tmp_path):
     spec = build_spec(load_server_drill(write_drill(tmp_path, f'other_diagnoses = ["x"]{CAUSES}'), 1))
     progress = summarize_progress([replace(build("no_replicas", source="moved/redis.toml"), spec=spec)])
-    assert (progress["redis-drill"], progress["redis"].solved) == (Progress(1, {"no_replicas": 90}), {})
+    assert (progress["redis-drill"], progress["redis"].solved) == (Progress(1, {"no_replicas": 90}, ANY), {})
 
 
 def test_file_that_extends_a_shipped_drill_counts_only_its_own_causes():
     drill = build("ours", source="team.causes.toml")
     log = replace(drill.log, servers=replace(drill.log.servers, own_causes=("ours", "unseen")))
-    assert summarize_progress([replace(drill, log=log)])["redis-drill"] == Progress(2, {"ours": 90})
+    assert summarize_progress([replace(drill, log=log)])["redis-drill"] == Progress(2, {"ours": 90}, ANY)

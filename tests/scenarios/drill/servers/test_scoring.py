@@ -63,7 +63,8 @@ def test_only_charged_leftovers_cost_points_and_they_do_not_fail_the_drill():
     leftovers = (Leftover("release", "a", True), Leftover("setting", "b", True), Leftover("server", "c"))
     drill = build(is_cause_gone=True, leftovers=leftovers)
     assert (drill.score.total, drill.succeeded) == (84, True)
-    assert {("needless", "a"), ("changed", "c")} <= {*list_repair_facts(drill.log)}
+    assert ("needless", "a") in list_repair_facts(drill.log)
+    assert drill.log.servers.unscored_changes == ["c"]
 
 
 def test_trial_without_a_result_costs_no_points_and_is_no_success():

@@ -84,7 +84,8 @@ def test_drills_shows_a_trend_for_each_cause(from_files, tmp_path, monkeypatch, 
     command = ["drills", str(drills_home())] if from_files else ["drills"]
     run(command)
     text = " ".join(capsys.readouterr().out.split())
-    assert "cleanup 200 s* → 90 s → 35 s 62 → 62 → 268 (unsolved) never 62 * not directly comparable: level 1" in text
+    assert "cleanup 200 s* → 90 s → 35 s 62 → 62 → 268 ? → ? → ? (unsolved) never 62 ?" in text
+    assert "* not directly comparable: level 1" in text
     assert from_files or "secret" not in text
     run([*command, "--json"])
     solved, unsolved = json.loads(capsys.readouterr().out)["trends"]

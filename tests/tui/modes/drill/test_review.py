@@ -4,6 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.telemetry.view import ClusterView
+from scenarios.drill.report.change_risks import Risk
+from scenarios.drill.report.lasting_changes import LastingChange, LastingChanges
 from scenarios.drill.report.review_model import ImpactPeriod, Statement, Step
 from scenarios.drill.report.saved_drill import read
 from tests.released.samples import FIRST
@@ -67,14 +69,13 @@ def test_peak_of_the_alert_is_shown_with_the_chart():
 
 
 def test_unscored_changes_are_listed_and_counted_beside_the_score():
-    changes = tuple(f"table t{number}: removed" for number in range(30))
-    text = draw(unscored_changes=changes)
+    removals = tuple(LastingChange(f"table t{number}: removed", Risk.REMOVAL) for number in range(30))
+    changes = LastingChanges(count=30, risky=30, compared="full", changes=removals)
+    text = draw(lasting_changes=changes)
     shown = text.count(": removed")
     assert shown >= 4
     assert all(part in text for part in ("LEFT CHANGED", "not scored", f"{30 - shown} more", "Discuss"))
     view = debriefed()
-    debrief = replace(
-        view.debrief, slug="postgres-drill", review=replace(view.debrief.review, unscored_changes=changes)
-    )
+    debrief = replace(view.debrief, slug="postgres-drill", review=replace(view.debrief.review, lasting_changes=changes))
     bar = text_of(title.rows(replace(view, debrief=debrief), ui_state(screen="debrief"), 80, 1))
     assert f"{debrief.total} of 100 │ 30 changes not scored" in bar

@@ -45,6 +45,9 @@ def describe_outcome(debrief: Debrief) -> tuple[str, str]:
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_cause_gone is False:
         return "Service recovered, but the cause is still present.", "warn"
     if debrief.recovered and debrief.is_diagnosis_correct:
+        changes = debrief.review.lasting_changes
+        if changes is not None and changes.needs_review:
+            return f"Service recovered; {changes.reservation}: see MITIGATIONS (z zooms).", "warn"
         return "Service recovered, root cause identified.", "good"
     if debrief.recovered and not debrief.diagnosis:
         return "Service recovered, but you submitted no diagnosis.", "warn"

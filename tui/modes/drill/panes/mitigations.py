@@ -45,7 +45,7 @@ def _repair_rows(debrief: Debrief, width: int) -> list[Row]:
     return [
         row
         for label, text in debrief.repair_facts
-        for row in wrap_to_rows(text, width - 2, "text", f" {label.capitalize():<11}", lines_max=20)
+        for row in wrap_to_rows(text, width - 2, "text", f" {label.capitalize():<11}", lines_max=len(text) + 1)
     ]
 
 

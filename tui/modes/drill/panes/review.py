@@ -19,6 +19,7 @@ from tui.widgets.drawing.spans import clip, fit, merge_spans, pad, width_of, wra
 TONE_GLYPHS = {"good": "✓", "bad": "✖", "warn": "▲", "text": "·"}
 _LABEL_WIDTH = len(" Next time  ")
 _AXIS_WIDTH = len(" 100% ")
+_RISKY_CHANGES_SHOWN_MIN = 4  # even if the questions below them then need scrolling
 
 
 class _Layout(NamedTuple):
@@ -210,12 +211,20 @@ def _render_findings(review: Review, layout: _Layout, width: int) -> list[Row]:
 
 
 def _render_changes(review: Review, layout: _Layout, width: int) -> list[Row]:
-    if not review.unscored_changes:
+    found = review.lasting_changes
+    if found is None or not found.changes:
         return []
-    hidden = len(review.unscored_changes) - layout.findings
-    more: Row = ((f"; {hidden} more: ", "dim"), ("tab", "key")) if hidden > 0 else ()
+    shown = found.changes[: max(layout.findings, min(found.risky, _RISKY_CHANGES_SHOWN_MIN))]
+    more: Row = ()
+    if hidden := found.count - len(shown):
+        risky = f" ({found.risky - len(shown)} risky)" if found.risky > len(shown) else ""
+        more = ((f"; {hidden} more{risky}: ", "dim"), ("tab", "key"))
     captions = [((text, "dim"), *more) for text in ("not scored, so review each one", "not scored")]
     lines = [render_rule((("LEFT CHANGED", "heading"),), width, *captions)]
-    for text in review.unscored_changes[: layout.findings]:
-        lines += wrap_to_rows(text, width - 1, "text", f" {TONE_GLYPHS['text']} ", "text", layout.lines)
+    for change in shown:
+        if change.risk is None:
+            lines += wrap_to_rows(change.text, width - 1, "text", f" {TONE_GLYPHS['text']} ", "text", layout.lines)
+        else:  # never cut, because any word can be the harm
+            prefix = f" {TONE_GLYPHS['warn']} {change.label}: "
+            lines += wrap_to_rows(change.text, width - 1, "warn", prefix, "warn", len(change.text))
     return [clip(line, width) for line in lines]

@@ -24,8 +24,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         if debrief.unscored_reason
         else [((f" {debrief.total} of 100", "title"),)]
     )
-    if note := debrief.review.unscored_note:
-        lines += wrap_to_rows(f"{note}: see MITIGATIONS", width - 2, "warn", " ")
+    changes = debrief.review.lasting_changes
+    if changes is not None and changes.needs_review:
+        lines += wrap_to_rows(f"{changes.note}: see MITIGATIONS", width - 2, "warn", " ")
     if debrief.incomparable_reason:
         lines += wrap_to_rows(
             f"not comparable: {debrief.incomparable_reason}", width - 2, "warn", " ", lines_max=REASON_LINES_MAX
