@@ -104,13 +104,6 @@ def list_final_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
     yield from _list_inspection_findings(log.servers)
 
 
-def list_lasting_changes(outcome: ServerOutcome) -> Iterator[tuple[str, str]]:
-    """Yield a label and a text for each result of comparing the servers before and after, none of which is scored."""
-    yield from (("changed", text) for text in outcome.unscored_changes)
-    yield from (("reverted", text) for text in outcome.reverted)
-    yield from (("caveat", text) for text in outcome.comparison_caveats)
-
-
 def describe_alert_peak(outcome: ServerOutcome) -> str:
     return outcome.alert_peak and f"{outcome.alert} at its peak: {outcome.alert_peak}"
 
@@ -159,7 +152,6 @@ def list_repair_facts(log: DrillLog) -> Iterator[tuple[str, str]]:
     if log.servers is None:
         return
     yield from list_final_findings(log)
-    yield from list_lasting_changes(log.servers)
     for label, lines in (
         ("you ran", [record.description for record in list_commands(log)] or ["no commands"]),
         ("reference", [f"$ {command}" for command in log.servers.repair]),
