@@ -19,6 +19,7 @@ from scenarios.drill.report.saved_drill import SavedDrill
 from tui.cli.wrapping import output_width, wrap_labelled
 
 _ATTEMPTS_SHOWN_MAX = 3  # more do not fit in 80 columns
+_ATTEMPTS_SHOWN_MIN = 2  # fewer show no trend
 
 
 class Trend(msgspec.Struct, frozen=True):
@@ -53,10 +54,11 @@ def format_trends(trends: Sequence[Trend]) -> Iterator[str]:
     """Yield a table for each incident and responder, with a row such as `disk_full  200 s → 35 s  1,200 → 268`."""
     for (incident, name, unit), group in groupby(trends, _table_key):
         rows = list(group)
-        for attempt_count in range(_ATTEMPTS_SHOWN_MAX, 0, -1):
+        attempt_count = _ATTEMPTS_SHOWN_MAX
+        table = _format_table(rows, unit, attempt_count)
+        while attempt_count > _ATTEMPTS_SHOWN_MIN and max(map(cell_len, table)) > output_width():
+            attempt_count -= 1
             table = _format_table(rows, unit, attempt_count)
-            if max(map(cell_len, table)) <= output_width():
-                break
         yield ""
         yield wrap_labelled(mask_controls(f"Latest attempts at {incident}{name and f' by {name}'}, oldest first"))
         yield from table
