@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cluster.text.phrases import join_words
+from scenarios.drill.report.change_risks import assess_risk
 from scenarios.drill.servers.causes_file import FILES_LISTING, SETTINGS_LISTING, CausesFile, ListingTable
 from scenarios.drill.servers.comparison.differences import Difference, compare, fold_parts
 from scenarios.drill.servers.comparison.listing import Listing, parse_items
@@ -116,6 +117,7 @@ class StateRecorder:
             subject = f"the changes in {join_words(doubtful)}"
             caveats.append(f"{subject} may include the incident's own, which could not be recorded")
         if len(changes) > _CHANGES_MAX:
+            changes.sort(key=lambda text: assess_risk(text) is None)  # keep the risky ones
             caveats.append(f"only the first {_CHANGES_MAX} of {len(changes):,} changes are listed")
         return Report(tuple(changes[:_CHANGES_MAX]), tuple(reverted[:_CHANGES_MAX]), tuple(caveats))
 

@@ -77,6 +77,11 @@ async def test_change_is_kept_if_the_injected_state_is_unknown(compare, is_overt
     assert report.caveats == ("the changes in state may include the incident's own, which could not be recorded",)
 
 
+async def test_risky_change_survives_the_limit_of_the_list(compare):
+    report = await compare(state("key|1"), "", state(*(f"note{number}|1" for number in range(201))), **STATE)
+    assert (len(report.changes), report.changes[0]) == (200, "key: removed (was 1)")
+
+
 async def test_no_secret_is_shown(compare):
     report = await compare(
         state("db masterauth|Zqx-old", "hash||Zqx-old"),
@@ -86,7 +91,7 @@ async def test_no_secret_is_shown(compare):
             "hash||Zqx-new",
             "app.api_key|Zqx-key",
             "command|PGPASSWORD=Zqx-typed AWS_SECRET_ACCESS_KEY=Zqx-aws ship",
-            f"long|{'x' * 157}Zqx-declared",
+            f"long|{'x' * 997}Zqx-declared",
             error="Zqx-declared",
         ),
         **STATE,
