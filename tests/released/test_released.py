@@ -1029,7 +1029,7 @@ def test_saved_server_drill_keeps_its_lasting_changes(option, tmp_path, capsys):
     assert run(["drills", option, copied(TENTH / "drill-10.json", tmp_path)]) == 0
     text = capsys.readouterr().out.lower()
     assert "91 of 100" in text
-    changes = re.findall(r"^[- ] (?:changed|removal|access|data):? +(.*)", text, re.MULTILINE)
+    changes = re.findall(r"^[- ] (?:changed|removal|access|integrity):? +(.*)", text, re.MULTILINE)
     assert len(changes) == 9
     assert "db setting slowlog-max-len: now 64 (was 128)" in changes
     assert "kiosk token: changed (value not shown)" in changes

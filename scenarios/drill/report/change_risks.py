@@ -21,7 +21,7 @@ class Risk(StrEnum):
     REMOVAL = "removal"
     ACCESS = "access"
     DURABILITY = "durability"
-    DATA = "data"
+    INTEGRITY = "integrity"
 
 
 class _Change(NamedTuple):
@@ -38,13 +38,13 @@ def _compile_words(*words: str) -> re.Pattern[str]:
 
 
 _PARTS = re.compile(r"(.*?): (added|removed|changed|now)\b(.*)", re.DOTALL)
-_REMOVING_STATEMENT = re.compile(r"^no longer true: | was wiped$")
-_STORED_DATA = re.compile(r"^keys |, rows$")
-_COUNTS = re.compile(r" (\d{1,18})\b.*\(was (\d{1,18})\b")
-_NEW_VALUE = re.compile(r" '?([^\s']+)'? \(was ")
-_OWNER = re.compile(r"\bowner (?:to )?([^\s,;)]+)", re.IGNORECASE)
+_REMOVING_STATEMENT = re.compile(r"^no longer true: | was wiped$")  # allow(prose): saved as text
+_STORED_DATA = re.compile(r"^keys |, rows$")  # allow(prose): saved as text
+_COUNTS = re.compile(r" (\d{1,18})\b.*\(was (\d{1,18})\b")  # allow(prose): saved as text
+_NEW_VALUE = re.compile(r" '?([^\s']+)'? \(was ")  # allow(prose): saved as text
+_OWNER = re.compile(r"\bowner (?:to )?([^\s,;)]+)", re.IGNORECASE)  # allow(prose): saved as text
 # The setting of a role, such as its lock_timeout, is no privilege.
-_SETTING_SCOPE = re.compile(r"^.*, setting ")
+_SETTING_SCOPE = re.compile(r"^.*, setting ")  # allow(prose): saved as text
 
 # In a name only, because a value often mentions a user or an owner in passing.
 _ACCESS_NAME = _compile_words(
@@ -83,7 +83,7 @@ def assess_risk(text: str, repair: Sequence[str] = ()) -> Risk | None:
     if subject.startswith("$BACKUPS"):
         return Risk.DURABILITY
     if _STORED_DATA.search(subject) or _INTEGRITY_NAME.search(subject):
-        return Risk.DATA
+        return Risk.INTEGRITY
     return None
 
 

@@ -113,7 +113,7 @@ def find_lasting_changes(drill: SavedDrill) -> LastingChanges | None:
     elif not outcome.has_listings:
         compared = "none"
         caveats += ("the servers were not compared, because the causes file has no listing",)
-    elif any(_DOUBT not in caveat for caveat in caveats):
+    elif any(_DOUBT not in caveat for caveat in caveats):  # allow(prose): a saved caveat is only a text
         compared = "partial"
     return LastingChanges(
         count=len(changes),

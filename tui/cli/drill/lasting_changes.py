@@ -50,7 +50,7 @@ def explain_change_column(results: Sequence[Result], files: Sequence[str] = ()) 
     yield ""
     yield from wrap_words(legend, output_width(), next_prefix="  ")
     if any(changes.risky for changes in found):
-        yield "  !  some are risky: a removal, or a change to access, durability or data"
+        yield "  !  some are risky: a removal, or a change to access, durability or integrity"
     if any(changes.compared != "full" for changes in found):
         yield "  ?  there may be more: the servers were not compared, or only in part"
     advice = mask_controls(f"To review them all: {shlex.join(['faultline', 'drills', '--changes', *files])}")

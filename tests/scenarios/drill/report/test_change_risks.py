@@ -34,7 +34,7 @@ TEXTS = {
         "db has appendonly no",
         "$BACKUPS/dump.rdb: changed",
     ],
-    Risk.DATA: [
+    Risk.INTEGRITY: [
         "table cards, rows: changed",
         "table cards, rows: now 2000 (was 999)",
         "table orders, trigger audit: now disabled, runs audit (was runs audit)",
