@@ -62,7 +62,7 @@ _DURABILITY_NAME = _compile_words(
     *("min-(?:replicas|slaves)", "maxmemory-policy", "maximum_lag_on_failover", "quorum", "force-new-cluster"),
     *(r"\w*checksums?", "^member"),
 )
-_DURABILITY_WORD = _compile_words("unlogged")
+_DURABILITY_WORD = _compile_words("unlogged", "nosave")
 _INTEGRITY_NAME = _compile_words("constraint", "trigger", "partition", "replica identity")
 
 

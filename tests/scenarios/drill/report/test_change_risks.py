@@ -32,6 +32,7 @@ TEXTS = {
         "db1 setting save: now empty (was 60 1)",
         "db1 setting maxmemory-policy: now allkeys-lru (was noeviction)",
         "db has appendonly no",
+        "db1 setting shutdown-on-sigterm: now nosave (was default)",
         "$BACKUPS/dump.rdb: changed",
     ],
     Risk.INTEGRITY: [
