@@ -17,8 +17,21 @@ list_postgres() {
     local options='-c log_min_messages=panic -c log_statement=none -c log_min_duration_statement=-1'
     options+=' -c lock_timeout=4s -c statement_timeout=10s -c search_path=public -c row_security=off'
     options+=' -c TimeZone=UTC -c DateStyle=ISO -c jit=off -c default_transaction_isolation=read\ committed'
-    PGOPTIONS=$options PGAPPNAME=monitoring PGCONNECT_TIMEOUT=4 \
-        psql -XAtqw -F $'\t' -v ON_ERROR_STOP=1 -v VERBOSITY=terse "$@" <"$_listers/postgres.sql"
+    options+=' -c IntervalStyle=postgres -c extra_float_digits=3 -c bytea_output=hex -c quote_all_identifiers=off'
+    options+=' -c standard_conforming_strings=on -c idle_in_transaction_session_timeout=0 -c role=none'
+    local word connection='' outcome
+    for word; do
+        word=${word#--dbname=}
+        word=${word#-d}
+        case $word in postgres://* | postgresql://* | password=* | *' password='* | *sslcert=* | service=*) connection=$word ;; esac
+    done
+    # psql ignores the exit code of a program that it runs, so postgres.sql writes the outcome to descriptor 4.
+    {
+        outcome=$(PGOPTIONS=$options PGAPPNAME=monitoring PGCONNECT_TIMEOUT=4 PGCLIENTENCODING=UTF8 \
+            LISTER_PYTHON=$_python LISTER_FOLDER=$_listers LISTER_CONNECTION=$connection \
+            psql -XAtqw -F $'\t' -v ON_ERROR_STOP=1 -v VERBOSITY=terse "$@" <"$_listers/postgres.sql" 4>&1 >&3) || return
+    } 3>&1
+    [ "$outcome" = complete ] || { echo "${outcome:-psql could not run pg_dump}" >&2; return 1; }
 }
 
 # Lists the lines `NAME = VALUE`, `NAME: VALUE` and `NAME VALUE` of a file, as parts of that file.

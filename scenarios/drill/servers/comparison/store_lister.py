@@ -24,6 +24,17 @@ _ORDER = re.compile(r"order-\d+(-\d+)?")  # the ledger covers these
 _SCAN_COUNT = "20000"
 # A failover changes `replicaof`. The others are second names of settings.
 _OMITTED_SETTING = re.compile(r"replicaof|.*(slave|ziplist).*|lua-time-limit|primary(auth|user)")
+# The output of DUMP depends on a value's encoding and on the order of a hash table, and a restart changes both. So it
+# is used only for the types of modules.
+_READ_COMMANDS = {
+    b"string": ("GET",),
+    b"list": ("LRANGE", "0", "-1"),
+    b"set": ("SMEMBERS",),
+    b"hash": ("HGETALL",),
+    b"zset": ("ZRANGE", "0", "-1", "WITHSCORES"),
+    b"stream": ("XRANGE", "-", "+"),
+}
+_GROUP_FIELDS = (b"name", b"pending", b"last-delivered-id")  # a restart can forget the others, such as idle consumers
 
 
 class Refused(Exception):
@@ -94,16 +105,47 @@ class Redis:
         return set(keys)
 
 
+def _normalize(kind: bytes, value: Any) -> object:
+    """Return a form of a value that is the same for the same content."""
+    if kind == b"set":
+        return sorted(value)
+    if kind == b"hash":
+        return sorted(zip(value[::2], value[1::2], strict=True))
+    if kind == b"zset":
+        return value[::2], [float(score) for score in value[1::2]]
+    if kind == b"string" and value and value.startswith(b"HYLL"):
+        return value[:8] + value[16:]  # PFCOUNT, which is a read, caches its result in a HyperLogLog's header
+    return value
+
+
+def _read_groups(redis: Redis, stream: bytes) -> list[list[bytes]]:
+    groups = [dict(zip(fields[::2], fields[1::2], strict=True)) for fields in redis.call("XINFO", "GROUPS", stream)]
+    return [[group[field] for field in _GROUP_FIELDS] for group in groups]
+
+
+def _read_keys(redis: Redis, names: Sequence[bytes]) -> Iterator[tuple[str, bytes, bool]]:
+    kinds = redis.call_all([("TYPE", key) for key in names])
+    commands: list[Sequence[str | bytes]] = []
+    for key, kind in zip(names, kinds, strict=True):
+        command, *arguments = _READ_COMMANDS.get(kind, ("DUMP",))
+        commands += [(command, key, *arguments), ("TTL", key)]
+    replies = redis.call_all(commands)
+    for key, kind, value, ttl in zip(names, kinds, replies[::2], replies[1::2], strict=True):
+        if ttl == b"-2":  # the key has expired since the scan
+            continue
+        content = [kind, _normalize(kind, value)]
+        if kind == b"stream":
+            content.append(_read_groups(redis, key))
+        yield _decode(key), repr(content).encode(), ttl != b"-1"
+
+
 def list_redis_keys(port: str, ignored: str = "") -> Iterator[Line]:
     redis = Redis(port)
     for database in re.findall(r"^db(\d+):", _decode(redis.call("INFO", "keyspace")), re.MULTILINE):
         redis.call("SELECT", database)
         names = [key for key in redis.scan() if database != "0" or not _ORDER.fullmatch(_decode(key))]
         names = [key for key in names if not re.fullmatch(ignored, _decode(key))]
-        replies = redis.call_all([(command, key) for key in names for command in ("DUMP", "TTL")])
-        keys = zip(names, replies[::2], replies[1::2], strict=True)
-        found = [(_decode(key), value, ttl != b"-1") for key, value, ttl in keys if value is not None]
-        yield from group_keys(found, "" if database == "0" else f" in database {database}")
+        yield from group_keys(_read_keys(redis, names), "" if database == "0" else f" in database {database}")
 
 
 def list_redis_settings(port: str, server: str) -> Iterator[Line]:
