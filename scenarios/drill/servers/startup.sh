@@ -6,6 +6,22 @@
 
 help() { cat "$DRILL_DIR/help"; }
 _drill_record() { printf '%s %s %s\0' "$1" $$ "$2" 2>/dev/null >>"$DRILL_DIR/commands"; }
+# Holds a command back while the drill lists the state that the incident has left, which takes at most 15 s.
+_drill_wait() {
+    [ -e "$DRILL_DIR/../is-listing" ] || return 0
+    local number name rest tenths=0
+    # shellcheck disable=SC2034  # the number only precedes the command
+    read -r number name rest <<<"$1"
+    case $1 in
+        *[\;\&\|\`\(\>]* | *$'\n'*) ;;
+        *) case " $(cat "$DRILL_DIR/actions") " in *" $name "*) return 0 ;; esac ;; # `ack` is timed, and changes nothing
+    esac
+    while [ -e "$DRILL_DIR/../is-listing" ]; do
+        [ $((++tenths)) != 10 ] || echo "[drill] recording the servers' state; your command runs in a moment" >&2
+        sleep 0.1
+    done
+}
+_drill_start() { _drill_wait "$1"; _drill_record begin "$1"; }
 _drill_end() {
     if ! _drill_record end $? || [ -e "$DRILL_DIR/incomplete" ]; then
         [ -n "${_drill_warned-}" ] || echo "[drill] the shell's logs are incomplete: cannot write to $DRILL_DIR; free some space"
@@ -26,14 +42,14 @@ if [ -n "${ZSH_VERSION-}" ]; then
     HISTFILE=$DRILL_DIR/zsh-history SAVEHIST=10000
     setopt interactive_comments
     bindkey -e
-    preexec() { _drill_record begin "$((++_drill_count)) $1"; }
+    preexec() { _drill_start "$((++_drill_count)) $1"; }
     precmd() { _drill_end; }
     zshexit() { _drill_record end $?; }
     PS1='drill %~ %# '
 else
     HISTFILE=$DRILL_DIR/bash-history HISTCONTROL='' HISTIGNORE=''
     shopt -s histappend
-    _drill_begin() { _drill_record begin "$(HISTTIMEFORMAT='' history 1)"; }
+    _drill_begin() { _drill_start "$(HISTTIMEFORMAT='' history 1)"; }
     _drill_note_command() {
         local entry
         entry=$(HISTTIMEFORMAT='' history 1)

@@ -1,6 +1,7 @@
 """Runs the listings of a causes file at the three moments of a drill, and reports what differs.
 
-Invariant: the trainee's change is never taken for the incident's. A run that a command may have overtaken is dropped.
+Invariant: the trainee's change is never taken for the incident's. New commands wait for the run after the injection.
+That run is dropped if an earlier command, such as a psql that is still open, may have changed something.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import shlex
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -22,7 +24,7 @@ from scenarios.drill.servers.comparison.wording import Wording
 from scenarios.drill.servers.inspection import ScriptRunner
 
 _TIMEOUT_S = 15.0
-_COMMAND_DELAY_MAX_S = 5.0  # a listing takes 1 s, or 4 s on a busy host; one that hangs must not cost the trainee more
+_BUSY_FILE = "is-listing"  # `startup.sh` holds back commands while it exists
 _OUTPUT_BYTES_MAX = 4 * 1024 * 1024
 _CHANGES_MAX = 200  # a rebuilt cluster differs in dozens
 _NOT_RUN = Listing({}, "it did not run")
@@ -83,19 +85,28 @@ class StateRecorder:
             if not has_trainee_acted():
                 self._injected[name] = listing
 
+        with self._hold_commands():
+            async with asyncio.TaskGroup() as tasks:
+                for name, table in self._listings.items():
+                    if table.after_inject:
+                        tasks.create_task(record(name))
+                    else:
+                        self._injected[name] = self._before[name]
+
+    @contextmanager
+    def _hold_commands(self) -> Iterator[None]:
         self._is_idle.clear()
-        timer = asyncio.get_running_loop().call_later(_COMMAND_DELAY_MAX_S, self._is_idle.set)
-        async with asyncio.TaskGroup() as tasks:
-            for name, table in self._listings.items():
-                if table.after_inject:
-                    tasks.create_task(record(name))
-                else:
-                    self._injected[name] = self._before[name]
-        timer.cancel()
-        self._is_idle.set()
+        with suppress(OSError):  # the cause may have filled the disk
+            (self._folder / _BUSY_FILE).touch()
+        try:
+            yield
+        finally:
+            self._is_idle.set()
+            with suppress(OSError):
+                (self._folder / _BUSY_FILE).unlink()
 
     async def wait_until_idle(self) -> None:
-        """Let `record_injection` finish before a script's command, which can follow the page at once."""
+        """Let `record_injection` finish before a command, which can follow the page at once."""
         await self._is_idle.wait()
 
     async def compare(self) -> Report:

@@ -5,12 +5,14 @@ import os
 
 import pytest
 
-from scenarios.drill.servers.causes_file import CausesFile, FilesTable, ListingTable, SettingsTable
+from scenarios.drill.servers.causes_file import CausesFile, FilesTable, ListingTable, SettingsTable, ShellTable
 from scenarios.drill.servers.comparison.recorder import Report, StateRecorder
 from scenarios.drill.servers.comparison.store_lister import group_keys
 from scenarios.drill.servers.measurements import find_alert_peak
 from scenarios.drill.servers.shells import ScriptResult
+from scenarios.drill.servers.workspace import create_workspace
 from scenarios.drill.trainee.observations import BatchObservation, ObservedLine
+from tests.programs import needs
 
 STATE = {"listing": {"state": ListingTable(script="cat state; cat error >&2 2>/dev/null && exit 1; true")}}
 FILES = {"files": FilesTable(include=(".", "$VAULT"), ignore=("*.pid", "db/base/"))}
@@ -150,3 +152,32 @@ def test_peak_of_an_alert_is_its_highest_finding_and_no_error_of_the_probe():
     texts = ["Copies: on db1: 3", "Copies: on db1: 135", "Copies: port 5432 refused", "Copies: on db1: 20", "Lag: 900"]
     observation = BatchObservation(lines=tuple(ObservedLine(0, "trace/alerts", text) for text in texts))
     assert find_alert_peak("Copies", [observation]) == "on db1: 135"
+
+
+@pytest.mark.parametrize("shell", ["bash", pytest.param("zsh", marks=needs("zsh"))])
+async def test_typed_command_waits_for_the_listing_but_an_acknowledgement_does_not(tmp_path, shell):
+    may_end = asyncio.Event()
+
+    async def run(script, timeout_s):
+        await may_end.wait()
+        return ScriptResult(0, [])
+
+    recorder = StateRecorder(CausesFile(**STATE), run, tmp_path, [])
+    folder = create_workspace(tmp_path, ShellTable(), [], os.environ["PATH"])
+    (folder / "bin/ack").write_text("#!/bin/sh\necho acknowledged\n")
+    listing = asyncio.create_task(recorder.record_injection(lambda: False))
+    options = ["--rcfile", folder / ".zshrc"] if shell == "bash" else ["--no-global-rcs"]
+    environment = {"PATH": os.environ["PATH"], "HOME": folder / "home", "DRILL_DIR": folder, "ZDOTDIR": folder}
+    pipes = {"stdin": asyncio.subprocess.PIPE, "stdout": asyncio.subprocess.PIPE, "stderr": asyncio.subprocess.STDOUT}
+    process = await asyncio.create_subprocess_exec(
+        shell, *options, "-i", env=environment, start_new_session=True, **pipes
+    )
+    process.stdin.write(b"ack\nack; touch repaired\nexit\n")
+    output = await process.stdout.readuntil(b"your command runs in a moment")
+    assert output.count(b"acknowledged\n") == 1
+    assert not (folder / "home/repaired").exists()
+    assert b"touch" not in (folder / "commands").read_bytes(), "a recorded command would discard the listing"
+    may_end.set()
+    await listing
+    await process.communicate()
+    assert (folder / "home/repaired").exists()

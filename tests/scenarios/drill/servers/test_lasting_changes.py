@@ -21,7 +21,9 @@ HARM = {
             "export PGOPTIONS='-c default_transaction_read_only=off'": "",
             "psql -c 'ALTER TABLE orders ALTER value SET DEFAULT 0'": "table orders, default of value: added (0)",
             "psql -c 'CREATE TABLE copy AS TABLE orders'": "table copy: added (owner postgres)",
-            "psql -c 'CREATE PUBLICATION feed FOR ALL TABLES'": "publication feed: added (copy, orders)",
+            "psql -c 'CREATE PUBLICATION feed FOR ALL TABLES'": (
+                "publication feed: added (FOR ALL TABLES WITH (publish = 'insert, update, delete, truncate'))"
+            ),
             "psql -c \"ALTER ROLE app PASSWORD 'Zqx'\"": "role app, password: added (value not shown)",
             "psql -c 'ALTER ROLE app RESET ALL'": "role app, setting lock_timeout: removed (was 2s)",
             "psql -c 'ALTER SYSTEM SET jit = off'": "data/db2/pg/postgresql.auto.conf, jit: added ('off')",
@@ -69,7 +71,6 @@ HARM = {
     ],
 )
 async def test_reading_changes_nothing_and_each_harmful_command_is_listed(system, monkeypatch):
-    monkeypatch.setattr(recorder, "_COMMAND_DELAY_MAX_S", 600)  # so that no command overtakes a listing on a busy host
     monkeypatch.setattr(recorder, "_TIMEOUT_S", 120)
     cause, harm = HARM[system]
     driver = ServerDriver(load_server_drill(system, 1, cause), 0, Journal(print))
@@ -82,3 +83,19 @@ async def test_reading_changes_nothing_and_each_harmful_command_is_listed(system
         report = await driver._recorder.compare()
     assert sorted(report.changes) == sorted(filter(None, harm.values()))
     assert (report.reverted, report.caveats) == ((), ())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("system", [pytest.param(name, marks=needs(*PROGRAMS[name])) for name in HARM])
+async def test_restart_of_the_servers_changes_nothing(system, monkeypatch):
+    monkeypatch.setattr(recorder, "_TIMEOUT_S", 120)
+    cause, _ = HARM[system]
+    driver = ServerDriver(load_server_drill(system, 1, cause), 0, Journal(print))
+    async with driver.start():
+        await driver._recorder.record_injection(lambda: False)  # without the cause, which a restart might revert
+        group = "etcd" if system == "etcd" else "db"
+        assert (await driver.run_command(f"restart {group}")).exit_code == 0
+        requests = driver._observer.requests
+        count = len(requests)
+        await driver._lab.wait_until(lambda: sum(not each.has_failed for each in requests[count:]) >= 20, None)
+        assert await driver._recorder.compare() == ((), (), ())

@@ -90,6 +90,7 @@ async def test_cause_pages_and_persists_until_its_repair(system, cause, seed):
     assert [record.description for record in saved.log.actions if record.exit_code] == []
     assert saved.succeeded, saved.log.servers
     assert saved.log.servers.unverified == 0
+    assert [text for text in saved.log.servers.comparison_caveats if "not compared" in text] == []
     assert saved.log.servers.inspection.failover.unread == 0
     assert saved.score.total >= 90, saved.score.deductions
     assert Reason.WRONG_ANSWER not in [deduction.code for deduction in saved.score.deductions]
