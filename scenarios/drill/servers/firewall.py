@@ -15,21 +15,23 @@ from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from cluster.text.columns import align_columns
 
-# A partition has no entry, and is shown as DROP.
+# By the fault's stored verb. Any other is shown as that verb, such as LOSS.
 _ACTIONS: Final = {
-    "reject": "REJECT",
+    "cut": "DROP",
+    "isolate": "DROP",
+    "blackhole": "DROP",
     "refuse": "REJECT",
-    "latency": "DELAY",
+    "slow": "DELAY",
     "throttle": "LIMIT",
-    "truncate": "TRUNCATE",
-    "loss": "LOSS",
+    "dup": "DUPLICATE",
 }
 
 
 def format_rules(view: ClusterView) -> str:
     rows = [("RULE", "ACTION", "FROM", "TO")]
     for number, links in _list_rules(view).items():
-        action = _ACTIONS.get(view.faults[number].fault.kind, "DROP")
+        verb = view.faults[number].fault.kind
+        action = _ACTIONS.get(verb, verb.upper())
         targets = defaultdict(list)
         for source, target in links:
             if not is_port(source) or (target, source) not in links:  # a rule for a port implies its responses
