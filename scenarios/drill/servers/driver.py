@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequenc
 from contextlib import asynccontextmanager
 from functools import cached_property, partial
 from math import ceil, inf
+from pathlib import Path
 from typing import Any
 
 from msgspec.structs import replace
@@ -45,6 +46,7 @@ from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.comparison.recorder import Report, StateRecorder, list_scripts
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
+from scenarios.drill.servers.guard import FOLDER_NAME
 from scenarios.drill.servers.inspection import (
     FAILOVER_TIMEOUT_S,
     HEALTH_PATIENCE_S,
@@ -82,9 +84,13 @@ class ServerDriver:
 
     Attributes:
         perform_line: Performs a console command that is typed in a shell, such as `ack`, and returns the reply.
+        on_stop: Receives the log files, just before they are removed.
+        names_silent_commands: Whether a script that fails without output is described by its last command. That
+            helps the file's author, but would reveal the cause to a trainee.
     """
 
     needs_unmitigated_rerun = False
+    names_silent_commands = False
 
     def __init__(
         self,
@@ -120,6 +126,7 @@ class ServerDriver:
         self._final_step = ""
         self._final_step_due_s = inf
         self.perform_line: Callable[[str], str] = lambda line: "no console is attached"
+        self.on_stop: Callable[[Sequence[Path]], None] | None = None
         self._is_running = False
         self._queued_commands: asyncio.Queue[str] = asyncio.Queue()
         self._background: list[asyncio.Task[None]] = []
@@ -155,6 +162,10 @@ class ServerDriver:
                     task.cancel()
         finally:
             self._is_running = False
+            if self.on_stop is not None and lab.view.lab is not None:
+                # The lab's logs replace the shell's copies, which lack the hidden lines. Only the shell has `app.log`.
+                folders = (session.run_dir / FOLDER_NAME / "home/logs", Path(lab.view.lab.log_dir))
+                self.on_stop([path for folder in folders for path in folder.glob("*.log")])
             await session.close(end=True)
             lab.receiver.cancel()
 
@@ -406,7 +417,8 @@ class ServerDriver:
         return await self._run_cause_script(self._drill.cause.check)
 
     async def _run_cause_script(self, script: str, timeout_s: float = shells.SCRIPT_TIMEOUT_S) -> shells.ScriptResult:
-        result = await shells.run_script(self._lab.session.run_dir, self._add_prelude(script), timeout_s)
+        run = shells.run_traced_script if self.names_silent_commands else shells.run_script
+        result = await run(self._lab.session.run_dir, self._add_prelude(script), timeout_s)
         return self._mask(result) if result.exit_code else result  # only a failure is quoted
 
     def _mask(self, result: shells.ScriptResult) -> shells.ScriptResult:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
 from itertools import count
+from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, FaultlineError, innermost_error
-from cluster.server_file.passwords import mask_sentence
+from cluster.server_file.passwords import mask_credentials, mask_sentence
 from cluster.text.escaping import escape_line
 from cluster.text.patterns import compile_pattern
 from cluster.text.phrases import format_count
@@ -26,6 +29,7 @@ from scenarios.drill.servers.trial import HOST_OVERLOADED
 BATCH_S = 4.0
 UNREPAIRED_BATCHES = 3
 RECOVERY_BATCHES_MAX = 15
+_LOG_LINES_MAX = 2_000  # of each server; masking them takes time
 _NOT_FOUND = 127  # the exit code of an unknown command
 
 
@@ -34,26 +38,28 @@ class _HostOverloaded(EnvironmentFailed):
 
 
 async def prove_cause(
-    drill: ServerDrill, listener: Listener, *, uses_wrong_repair: bool = False
+    drill: ServerDrill, listener: Listener, *, uses_wrong_repair: bool = False, logs: dict[str, str] | None = None
 ) -> tuple[bool | None, str]:
     """Run a cause with each repair, on a new cluster. Return whether they behaved as the file says, and how.
 
-    The first value is None if an overloaded host left a run without a result.
+    The first value is None if an overloaded host left a run without a result. `logs` receives the masked logs of the
+    last run, by their file names.
     """
+    logs = {} if logs is None else logs
     if uses_wrong_repair:
-        return await _run_proof(drill, listener, "wrong_repair")
+        return await _run_proof(drill, listener, "wrong_repair", logs)
     is_proven: bool | None = True
     text = ""
     for key in ("trial", "repair", "other_repair"):
         if is_proven and (key == "repair" or getattr(drill.cause, key)):
-            is_proven, text = await _run_proof(drill, listener, key)
+            is_proven, text = await _run_proof(drill, listener, key, logs)
     return is_proven, text
 
 
-async def _run_proof(drill: ServerDrill, listener: Listener, key: str) -> tuple[bool | None, str]:
+async def _run_proof(drill: ServerDrill, listener: Listener, key: str, logs: dict[str, str]) -> tuple[bool | None, str]:
     is_proven: bool | None
     try:
-        proof = _Proof(drill, listener)
+        proof = _Proof(drill, listener, logs)
         is_proven, text = await (proof.run_without_repair() if key == "trial" else proof.run(key))
     except* FaultlineError as errors:
         error = innermost_error(errors)
@@ -75,11 +81,22 @@ def _require_idle_host(batches: Sequence[BatchResult], subject: str) -> None:
         raise _HostOverloaded(f"{subject} had no result: {HOST_OVERLOADED}")
 
 
+def _read_logs(logs: dict[str, str], drill: ServerDrill, paths: Sequence[Path]) -> None:
+    passwords = drill.list_passwords()
+    logs.clear()
+    for path in paths:
+        with suppress(OSError):  # a repair may have replaced the file
+            lines = path.read_text(encoding="utf-8", errors="replace").splitlines()[-_LOG_LINES_MAX:]
+            logs[path.name] = "".join(f"{mask_credentials(line, passwords)}\n" for line in lines)
+
+
 class _Proof:
-    def __init__(self, drill: ServerDrill, listener: Listener) -> None:
+    def __init__(self, drill: ServerDrill, listener: Listener, logs: dict[str, str]) -> None:
         self._cause = drill.cause
         self._journal = Journal(listener)
         self._driver = ServerDriver(drill, BATCH_S, self._journal)
+        self._driver.names_silent_commands = True
+        self._driver.on_stop = partial(_read_logs, logs, drill)
         self._numbers = count(1)
 
     async def run_without_repair(self) -> tuple[bool, str]:

@@ -30,6 +30,13 @@ _ERROR = re.compile(r"\b(error|fatal|panic)\b", re.IGNORECASE)
 _CONTINUATION = re.compile(r"\s|\^|(LINE \d+|DETAIL|HINT|QUERY|CONTEXT):|PL/pgSQL |SQL (statement|function) ")
 _OUTPUT_BYTES_MAX = 16 * 1024
 IMPORT_ROOT: Final = str(Path(__file__).resolve().parents[3])
+_LAST_COMMAND = "\x01"  # begins the line that names it
+# At the exit, $BASH_COMMAND can be the guard's `eval`, so each command is noted as it starts. The argument keeps $_.
+_TRACE = (
+    r"""_note_command() { [[ $1 = 'eval "$(cat)"' ]] || _last_command=${1%%$'\n'*}; }; """
+    rf"""trap 'printf "\n{_LAST_COMMAND}%s\n" "$_last_command" >&2' EXIT; """
+    """trap '_note_command "$BASH_COMMAND" "$_"' DEBUG; """
+)
 _SEED_FILE = "drill-seed"
 
 
@@ -189,3 +196,13 @@ async def run_script(run_dir: Path, script: str, timeout_s: float = SCRIPT_TIMEO
             exit_code = TIMED_OUT
             output += f"\nkilled after {timeout_s:.0f} s".encode()
     return ScriptResult(exit_code, [line for line in output.decode(errors="replace").splitlines() if line.strip()])
+
+
+async def run_traced_script(run_dir: Path, script: str, timeout_s: float = SCRIPT_TIMEOUT_S) -> ScriptResult:
+    """Like `run_script`, but if the code fails without output, return a line that names its last command."""
+    result = await run_script(run_dir, _TRACE + script, timeout_s)
+    lines = [line for line in result.lines if not line.startswith(_LAST_COMMAND)]
+    if result.exit_code and result.lines and not lines:
+        command = result.lines[-1].removeprefix(_LAST_COMMAND)
+        lines = [f"`{command}` exited with {result.exit_code}, without output"]
+    return ScriptResult(result.exit_code, lines)

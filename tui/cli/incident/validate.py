@@ -71,21 +71,34 @@ def _prove_causes(path: str, cause: str, seed: int, *, wrong_repairs: bool, as_j
         drill = load_server_drill(path, seed, name)
         is_valid: bool | None = True
         text = "it has no wrong_repair"
+        logs: dict[str, str] = {}
         if drill.cause.wrong_repair or not wrong_repairs:
             print_progress(f"running {drill.cause_name}")
             listener = print_progress if cause else lambda text: None
-            is_valid, text = asyncio.run(prove_cause(drill, listener, uses_wrong_repair=wrong_repairs))
+            is_valid, text = asyncio.run(prove_cause(drill, listener, uses_wrong_repair=wrong_repairs, logs=logs))
         is_conclusive = is_valid is not None
         causes.append({"name": drill.cause_name, "valid": bool(is_valid), "conclusive": is_conclusive, "result": text})
         verdicts.append(is_valid)
         advice = "" if is_conclusive else "; run it again when the machine is idle"
         lines.append(mask_controls(f"{_GLYPHS[is_valid]} {drill.cause_name}: {text}{advice}"))
+        if is_valid is False and any(logs.values()):
+            causes[-1]["logs"] = folder = _save_logs(logs)
+            lines.append(f"  server logs: {folder}")
     lines += [f"- {name}: skipped, because it cannot run here: {reason}" for name, reason in skipped.items()]
     result = {"valid": all(verdicts), "causes": causes, "skipped": skipped}
     print_result(result, lambda: wrap_report("\n".join(lines)), as_json=as_json)
     if False in verdicts:
         return USAGE
     return UNKNOWN if None in verdicts else GOOD
+
+
+def _save_logs(logs: dict[str, str]) -> str:
+    import tempfile
+
+    folder = tempfile.mkdtemp(prefix="faultline-logs-")
+    for name, text in logs.items():
+        Path(folder, name).write_text(text, encoding="utf-8")
+    return folder
 
 
 def _find_directories(text: str) -> list[Path]:

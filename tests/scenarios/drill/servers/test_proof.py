@@ -1,7 +1,10 @@
 """Which behaviors of a cause and its repair `validate` accepts, with scripted servers."""
 
+import json
+import tempfile
 from contextlib import nullcontext
 from itertools import cycle
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -191,6 +194,18 @@ def test_validate_exits_with_3_only_if_no_cause_is_invalid(tmp_path, monkeypatch
     monkeypatch.setattr(proof, "prove_cause", AsyncMock(side_effect=[(verdict, "text") for verdict in verdicts]))
     second = CAUSES[CAUSES.index("[cause") :].replace("no_replicas", "second")
     assert run(["validate", write_drill(tmp_path, CAUSES + second)]) == exit_code
+
+
+@pytest.mark.processes
+@pytest.mark.exhaustive
+@needs("redis-server", "redis-cli")
+def test_validate_names_a_silent_command_and_keeps_the_logs(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    causes = f'{CAUSES}prepare = """\nredis-cli get order-1 | grep -q 1 && true\n"""'
+    assert run(["validate", write_drill(tmp_path, causes), "--json"]) == 2
+    [cause] = json.loads(capsys.readouterr().out)["causes"]
+    assert cause["result"].endswith("prepare failed: exit 1: `grep -q 1` exited with 1, without output")
+    assert "Ready to accept" in Path(cause["logs"], "cache.log").read_text()
 
 
 async def test_first_failed_command_ends_the_proof(prove):
