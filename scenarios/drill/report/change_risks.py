@@ -43,6 +43,7 @@ _STORED_DATA = re.compile(r"^keys |, rows$")  # allow(prose): saved as text
 _COUNTS = re.compile(r" (\d{1,18})\b.*\(was (\d{1,18})\b")  # allow(prose): saved as text
 _NEW_VALUE = re.compile(r" '?([^\s']+)'? \(was ")  # allow(prose): saved as text
 _OWNER = re.compile(r"\bowner (?:to )?([^\s,;)]+)", re.IGNORECASE)  # allow(prose): saved as text
+_DISABLED_RULE = re.compile(r", enforcement of ")  # allow(prose): saved as text
 # The setting of a role, such as its lock_timeout, is no privilege.
 _SETTING_SCOPE = re.compile(r"^.*, setting ")  # allow(prose): saved as text
 
@@ -78,6 +79,8 @@ def assess_risk(text: str, repair: Sequence[str] = ()) -> Risk | None:
         return Risk.ACCESS
     if _DURABILITY_NAME.search(subject) or _DURABILITY_WORD.search(text):
         return Risk.DURABILITY
+    if _DISABLED_RULE.search(change.name):
+        return Risk.INTEGRITY
     if change.kind == "added":  # a new backup, key or constraint destroys nothing
         return None
     if subject.startswith("$BACKUPS"):

@@ -55,6 +55,10 @@ TEXTS = {
 }
 
 
+def test_disabled_foreign_key_is_a_risk_although_it_is_listed_as_added():
+    assert assess_risk("table items, enforcement of items_sku_fkey: added (disabled)") == Risk.INTEGRITY
+
+
 @pytest.mark.parametrize("risk", TEXTS)
 def test_risk_follows_from_the_kind_of_change_and_its_words(risk):
     assert {text: assess_risk(text) for text in TEXTS[risk]} == dict.fromkeys(TEXTS[risk], risk)
