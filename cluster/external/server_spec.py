@@ -6,7 +6,7 @@ The command line and the Python API both use this module.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -51,6 +51,7 @@ def build_server_spec(
     proxy_ports: Mapping[str, int] | None = None,
     ready_timeout_us: Micros = 0,
     options: UserNodeOptions = _DEFAULT_OPTIONS,
+    adapt: Callable[[ServerFile], ServerFile] | None = None,
 ) -> LabSpec:
     """Read a server file, and return the specification of its lab.
 
@@ -69,12 +70,15 @@ def build_server_spec(
         params: Overrides values of the file's `[param]` table.
         ready_timeout_us: Overrides the file's `ready_timeout`, unless it is 0.
         options: The remaining options of `faultline own`, such as `nemesis` and `log_dir`.
+        adapt: Returns the file to run instead of the one that was read.
 
     Raises:
         UsageError: If the file is invalid, or cannot run the workload.
         EnvironmentFailed: If a program is not installed, or a fixed proxy port is in use.
     """
     file = load_servers(path, workload, params)
+    if adapt is not None:
+        file = adapt(file)
     file = replace(file, allow_other_users=allow_other_users or file.allow_other_users)
     file = _choose_networks(file)
     if proxy_port:

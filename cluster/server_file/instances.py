@@ -19,7 +19,7 @@ from cluster.server_file.server_keys import parse_server
 from cluster.text.input_limits import SERVERS_MAX
 
 # These words already have a meaning where a command expects a server's name.
-_RESERVED_SERVER_NAME: Final = re.compile(
+RESERVED_SERVER_NAME: Final = re.compile(
     r"n[0-9]+(-n?[0-9]+)?|leader|followers|any|minority|majority|rest|all|for|each"
 )
 
@@ -36,7 +36,7 @@ def create_instances(groups: Mapping[str, Group], constants: Mapping[str, str]) 
         template = parse_server(group, constants)
         for index in range(1, count + 1):
             name = group.name if count == 1 else f"{group.name}{index}"
-            if reserved := _RESERVED_SERVER_NAME.fullmatch(group.name) or _RESERVED_SERVER_NAME.fullmatch(name):
+            if reserved := RESERVED_SERVER_NAME.fullmatch(group.name) or RESERVED_SERVER_NAME.fullmatch(name):
                 raise group.error("", f"the name {reserved[0]!r} is reserved in commands; rename the server")
             if any({name, group.name} & {other.name, other.group} for other in servers if other.group != group.name):
                 raise group.error("", "another server or instance has the same name; rename one of them")

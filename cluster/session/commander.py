@@ -24,7 +24,7 @@ APPLY_TIMEOUT_S = 30.0
 
 
 class LabCommander(LabDriver):
-    """A running lab and the task that receives its events."""
+    """A running lab and the task that receives its events. Each of the `listeners` receives every event too."""
 
     stopped_error: type[Exception] = EnvironmentFailed
 
@@ -32,6 +32,7 @@ class LabCommander(LabDriver):
         super().__init__(session)
         self._responses: dict[int, CommandDone | None] = {}  # by request number; None until the response arrives
         self._applied_plans: dict[NodeId, int] = {}
+        self.listeners: list[Callable[[Event], None]] = []
         # allow(loose-task): the last events arrive after the tasks of all requests have been cancelled
         self.receiver = asyncio.create_task(self.receive_events())
         self.receiver.add_done_callback(lambda _: self.wake_waiters())
@@ -47,6 +48,8 @@ class LabCommander(LabDriver):
 
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
         for event in batch:
+            for listener in self.listeners:
+                listener(event)
             if isinstance(event, FaultPlanApplied):
                 self._applied_plans[event.node] = event.version
             elif isinstance(event, CommandDone) and self._is_awaited(event):

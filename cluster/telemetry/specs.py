@@ -99,6 +99,7 @@ class UserNodeOptions(msgspec.Struct, frozen=True, kw_only=True):
     is_cell: bool = False
     baseline: Baseline | None = None  # with which a cell is compared
     restarts_drivers: bool = True  # if not, a driver stays down once a cell's fault has made it exit
+    keeps_stopped: bool = False  # whether `finish` leaves a stopped server down, since that may be a drill's repair
     # Whether the rules know a standby, a driver under `timeout`, a driver that nobody calls, and the operations of one
     # path. Those of a repro up to format 13 do not, so that its run strikes and ends when it did.
     has_refined_recovery: bool = False

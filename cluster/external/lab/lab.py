@@ -251,7 +251,10 @@ class UserNodeLab(Lab):
         self.workload.set_rate(0)
         if self.fault_table.frozen or self.time.freezes_on_new_leader:
             self.time.resume()
-        self.injector.end(self.fault_table.active(), "healed")
+        faults = self.fault_table.active()
+        if self.options.keeps_stopped:
+            faults = tuple(fault for fault in faults if fault.kind not in ("stop", "crash"))
+        self.injector.end(faults, "healed")
         self.tasks.create_task(self._ending.run())
 
     async def stop_gracefully(self) -> None:

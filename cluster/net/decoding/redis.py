@@ -57,6 +57,11 @@ _ERROR_CODE_BYTES_MAX = 16
 _SCRIPT_VALUE = re.compile(rb"""["'][^"'\s,()]*[\d:]""")
 
 
+def is_blocking(shape: str) -> bool:
+    """Return whether a command, or a request of this shape, can wait for data."""
+    return bool(_BLOCKING.fullmatch(shape.partition(" ")[0]))
+
+
 class _Value(NamedTuple):
     """A value with its nesting removed."""
 
@@ -148,7 +153,7 @@ class RedisDecoder:
             description,
             is_routine=name in _ROUTINE and access == "read",
             is_framing=name in _FRAMING or self._queued is not None,  # a queued command runs only with its `EXEC`
-            blocks="yes" if _BLOCKING.fullmatch(name) else "no",
+            blocks="yes" if is_blocking(name) else "no",
         )
         secret_name = self._track_secret_name(name, text)
         self._pending.append(_Pending(request, name.lower().encode(), total - 1, secret_name))

@@ -13,7 +13,7 @@ from scenarios.drill.engine.questions import Question, parse_answer
 from scenarios.drill.trainee.actions import DrillAction, Verb, to_display_name
 
 # allow(prose): typed commands
-_HARMLESS_COMMAND = re.compile(r"(status|logs|primary|port|help|app (status|releases|get|help))( [\w .-]*)?|app")
+_HARMLESS_COMMAND = re.compile(r"(status|routes|logs|primary|port|help|app (status|releases|get|help))( [\w .-]*)?|app")
 _VERBS_SHOWN_WITH_COLON = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE, Verb.ANSWER)
 
 

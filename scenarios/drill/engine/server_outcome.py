@@ -111,6 +111,30 @@ class Diagnostic(msgspec.Struct, frozen=True, kw_only=True):
     expect: str
 
 
+class ApplicationFinding(msgspec.Struct, frozen=True, kw_only=True):
+    """A failed check of a team's own application.
+
+    Attributes:
+        evidence: The first line that the check printed.
+        story: The requests that led to it.
+        doubts: Why it may not be a bug.
+    """
+
+    check: str
+    evidence: str
+    story: tuple[str, ...] = ()
+    doubts: tuple[str, ...] = ()
+
+
+class ApplicationOutcome(msgspec.Struct, frozen=True, kw_only=True):
+    """The results of an application's own checks, none of which is scored. `unchecked` names those without a result."""
+
+    passed: tuple[str, ...] = ()
+    findings: tuple[ApplicationFinding, ...] = ()
+    unchecked: tuple[str, ...] = ()
+    skipped_reason: str = ""
+
+
 class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     """The measurements of a server drill, and the repairs with which the reports compare the trainee's.
 
@@ -136,6 +160,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         alert_peak: The finding of the alert's probe that has the highest figure, if its findings have figures.
         own_causes: If the causes file extends a shipped drill, the causes that it defines itself.
         has_listings: False if the causes file says nothing about what to compare.
+        application: Set only in a drill on a team's own application. This and `params` need format 11.
+        params: The values of `--param`, with any passwords masked.
     """
 
     source: str
@@ -167,6 +193,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
     alert_peak: str = ""
     own_causes: tuple[str, ...] = ()
     has_listings: bool = True
+    application: ApplicationOutcome | None = None
+    params: dict[str, str] = {}
 
     @property
     def unscored_changes(self) -> list[str]:

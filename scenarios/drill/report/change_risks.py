@@ -38,7 +38,8 @@ def _compile_words(*words: str) -> re.Pattern[str]:
 
 
 _PARTS = re.compile(r"(.*?): (added|removed|changed|now)\b(.*)", re.DOTALL)
-_REMOVING_STATEMENT = re.compile(r"^no longer true: | was wiped$")  # allow(prose): saved as text
+# allow(prose): saved as text
+_REMOVING_STATEMENT = re.compile(r"^no longer true: | was wiped$|, (deleted rows|storage)$")
 _STORED_DATA = re.compile(r"^keys |, rows$")  # allow(prose): saved as text
 _COUNTS = re.compile(r" (\d{1,18})\b.*\(was (\d{1,18})\b")  # allow(prose): saved as text
 _NEW_VALUE = re.compile(r" '?([^\s']+)'? \(was ")  # allow(prose): saved as text

@@ -25,8 +25,9 @@ from scenarios.drill.trainee.actions import Verb
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 10  # the latest version of the file format
+FORMAT = 11  # the latest version of the file format
 _FORMAT_WITHOUT_SERVERS = 5
+_FORMAT_WITHOUT_APPLICATION = 10
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"
 QUIT = "quit on request"
@@ -114,8 +115,12 @@ class _FormatHeader(msgspec.Struct, frozen=True):
 
 
 def choose_format(log: DrillLog) -> int:
-    """Return the version in which to save a drill. Earlier releases can still open one without servers."""
-    return _FORMAT_WITHOUT_SERVERS if log.servers is None else FORMAT
+    """Return the version in which to save a drill. It is the lowest that holds it, for earlier releases."""
+    if log.servers is None:
+        return _FORMAT_WITHOUT_SERVERS
+    if log.servers.application is None and not log.servers.params:
+        return _FORMAT_WITHOUT_APPLICATION
+    return FORMAT
 
 
 def write(path: Path, drill: SavedDrill) -> None:

@@ -2,6 +2,7 @@
 
 - A *causes file* lies beside a server file, and describes the root causes as shell scripts and text.
 - The *application* stores numbered *orders* in the servers, and reads them back. Its failed requests page the trainee.
+  In a drill on a team's own application (the package `own`), its drivers take that place; see `traffic`.
 - An *audit* reads every acknowledged order, to find the ones that were lost.
 - *Damage* is a failed health check: a weakness that the service's requests do not show, such as a missing replica.
 - A *trial* repeats the incident's trigger after the drill, to see whether the repair holds.

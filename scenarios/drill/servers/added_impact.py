@@ -19,8 +19,8 @@ from statistics import fmean
 
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.server_outcome import AddedOutage
-from scenarios.drill.servers.application import LATENCY_MAX_S, Request
 from scenarios.drill.servers.measurements import OUTAGE_GAP_S
+from scenarios.drill.servers.traffic import LATENCY_MAX_S, Request, Thresholds
 
 _EFFECT_DELAY_MAX_S = 15.0  # a server can need a timeout, such as Redis's 10 s for a lagging replica, to react
 _SYMPTOM_FAILURES_MIN = 3  # about half of the failures that page; fewer are a hiccup of the host
@@ -46,6 +46,7 @@ def find_added_outages(
     commands: Sequence[ActionRecord],
     incident: Period,
     host_stalls: Sequence[Period],
+    operations: Sequence[str] = Thresholds().operations,
 ) -> tuple[AddedOutage, ...]:
     """Return the responder's outages.
 
@@ -57,7 +58,8 @@ def find_added_outages(
     requests = sorted(requests, key=lambda request: request.sent_s)
     paged_s, recovered_s = incident
     touched_s = min((command.at_s for command in commands if command.at_s >= paged_s), default=paged_s)
-    symptoms = _Symptoms([request for request in requests if request.answered_s <= touched_s], recovered_s)
+    untouched = [request for request in requests if request.answered_s <= touched_s]
+    symptoms = _Symptoms(untouched, recovered_s, operations)
     touched = [request for request in requests if request.answered_s > touched_s]
     new_failures = set(_find_failures_after_repair(touched, commands, symptoms))
     spans: list[list[tuple[Request, float]]] = []  # each failure with its downtime
@@ -82,11 +84,11 @@ def find_added_outages(
 
 
 class _Symptoms:
-    def __init__(self, untouched: Sequence[Request], recovered_s: float) -> None:
+    def __init__(self, untouched: Sequence[Request], recovered_s: float, operations: Sequence[str]) -> None:
         self._recovered_s = recovered_s
         self._errors = {_generalize_error(request) for request in untouched}
-        self._failed_shares = {name: _measure_failed_share(untouched, name) for name in ("read", "write")}
-        self._has_hangs = any(request.latency_s > LATENCY_MAX_S for request in untouched)
+        self._failed_shares = {name: _measure_failed_share(untouched, name) for name in operations}
+        self._has_hangs = any(request.latency_s > request.latency_max_s for request in untouched)
         # Some incidents come in bursts, and the pause between two of them is no repair.
         runs = [(has_failed, len([*run])) for has_failed, run in groupby(untouched, self.is_failure)]
         longest_pause = max((length for has_failed, length in runs[1:] if not has_failed), default=0)
@@ -107,7 +109,7 @@ class _Symptoms:
         failing = [operation for operation, share in self._failed_shares.items() if share]
         if request not in self or len(failing) != 1:
             return 1.0
-        return 2.0 if request.operation in failing else 0.0  # each operation is half of the requests
+        return len(self._failed_shares) if request.operation in failing else 0.0  # they have equal shares
 
     def estimate_success(self, request: Request) -> float:
         """Return the chance that a failed request would have succeeded without the responder."""

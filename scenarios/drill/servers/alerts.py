@@ -7,19 +7,22 @@ from collections.abc import Iterator
 
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.server_outcome import Outage
-from scenarios.drill.servers.application import LATENCY_MAX_S, Request
+from scenarios.drill.servers.traffic import Request, Thresholds
 from scenarios.drill.trainee.observations import AlertState, AlertTracker
 from scenarios.records.outcome import AlertFired
 
 BUILT_IN_ALERTS = frozenset({"HighErrorRate", "HighLatency", "MissingOrders"})
+# Only a team's own application has these two.
+NO_RESPONSES = "NoResponses"
+WORK_STALLED = "WorkStalled"
 PROBE_FAILURES_MIN = 2  # consecutive ones
-WINDOW_S = 3
 FIRING_SHARE_MIN = 0.2
-FIRING_COUNT_MIN = 5  # a stall of the host delays only the few requests that are in flight
+_DEFAULT_THRESHOLDS = Thresholds()
 
 
 class ServerAlertMonitor:
-    def __init__(self) -> None:
+    def __init__(self, thresholds: Thresholds = _DEFAULT_THRESHOLDS) -> None:
+        self._thresholds = thresholds
         self._window: deque[Request] = deque()
         self._tracker = AlertTracker()
         self._probe_failures: dict[str, list[Outage]] = {}  # by alert; each is a series of consecutive failures
@@ -31,7 +34,7 @@ class ServerAlertMonitor:
 
     def add(self, request: Request) -> None:
         self._window.append(request)
-        while self._window[0].answered_s < request.answered_s - WINDOW_S:
+        while self._window[0].answered_s < request.answered_s - self._thresholds.window_s:
             self._window.popleft()
 
     def add_probe(self, name: str, at_s: float, finding: str) -> None:
@@ -68,14 +71,20 @@ class ServerAlertMonitor:
         return [alert for alert in firing if alert.name not in were_firing]
 
     def _find_firing(self, lost_count: int, were_firing: set[str]) -> Iterator[AlertFired]:
-        total = len(self._window)
+        thresholds = self._thresholds
+        requests = [request for request in self._window if not request.is_missed]
+        total = len(requests)
         for name, count, symptom in (
-            ("HighErrorRate", sum(bool(request.error) for request in self._window), "failed"),
-            ("HighLatency", sum(request.is_slow for request in self._window), f"took over {LATENCY_MAX_S:g} s"),
+            ("HighErrorRate", sum(bool(request.error) for request in requests), "failed"),
+            ("HighLatency", sum(request.is_slow for request in requests), thresholds.slowness),
         ):
-            threshold = max(FIRING_COUNT_MIN, FIRING_SHARE_MIN * total)
+            threshold = max(thresholds.firing_count_min, FIRING_SHARE_MIN * total)
             if count >= (threshold / 2 if name in were_firing else threshold):  # so that an alert does not flap
-                yield AlertFired(name, 0.0, count, f"{count} of {total} requests {symptom} in the last {WINDOW_S} s")
+                message = f"{count} of {total} requests {symptom} in the last {thresholds.window_s} s"
+                yield AlertFired(name, 0.0, count, message)
+        missed = [request for request in self._window if request.is_missed]
+        if len(missed) >= (1 if NO_RESPONSES in were_firing else thresholds.firing_count_min):
+            yield AlertFired(NO_RESPONSES, 0.0, len(missed), missed[-1].error)
         for name in filter(self._is_probe_firing, self._findings):
             yield AlertFired(name, 0.0, self._probe_failures[name][-1].failed, self._findings[name])
         if lost_count:

@@ -20,10 +20,9 @@ from cluster.session.commander import LabCommander
 from scenarios.drill.servers.deployment import TIMEOUT_MAX_MS, Deployment, Release
 from scenarios.drill.servers.ledger import Ledger
 from scenarios.drill.servers.pool import Pool
+from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, LATENCY_MAX_S, Request
 
 APPLICATION: Final = "app"  # its name in the logs
-FAILED_SHARE_MAX: Final = 0.05
-LATENCY_MAX_S: Final = 0.5
 OBJECTIVE: Final = (
     f"{1 - FAILED_SHARE_MAX:.0%} of requests succeed within {LATENCY_MAX_S:g} s, and no acknowledged order is lost"
 )
@@ -36,31 +35,6 @@ _POOL_SAMPLE_INTERVAL_S = 0.07  # out of step with the requests, so that the sam
 _AUDIT_READS_MAX = 8  # with the largest pool, these stay below the lab's limit on pending commands
 _AUDIT_PAUSE_S = 1.0
 _UNREADABLE_READS_MIN = 5
-
-
-class Request(NamedTuple):
-    """A completed request. Times are seconds since the drill started."""
-
-    operation: str  # "write" or "read"
-    order: int
-    sent_s: float
-    answered_s: float
-    error: str = ""
-    is_server_stopped: bool = False  # whether a server was down that the incident had not stopped
-    attempts: int = 1
-
-    @property
-    def latency_s(self) -> float:
-        return self.answered_s - self.sent_s
-
-    @property
-    def is_slow(self) -> bool:
-        return not self.error and self.latency_s > LATENCY_MAX_S
-
-    @property
-    def has_failed(self) -> bool:
-        """Whether the request missed the objective."""
-        return bool(self.error) or self.is_slow
 
 
 class Load(NamedTuple):

@@ -14,6 +14,7 @@ import msgspec
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.server_file.errors import ServerFileError, quote
+from cluster.server_file.instances import RESERVED_SERVER_NAME
 from cluster.server_file.passwords import mask_sentence
 from cluster.server_file.placeholders import ExpansionBudget
 from cluster.text.documents import DocumentError, parse_toml
@@ -36,6 +37,7 @@ FILES_LISTING = "files"  # the listing that `files.include` adds
 SETTINGS_LISTING = "settings.list"
 PRIMARY = "primary"  # in `relevant`, it allows a failover
 _IDENTIFIER = re.compile(r"[a-z][a-z0-9_]{1,39}")
+_JOB_NAME = re.compile(r"[a-z][a-z0-9_-]{0,23}")
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _FILE_NAME = re.compile(r"\.?[A-Za-z0-9][A-Za-z0-9_.-]{0,60}")
 _BAD_VALUE = re.compile(r"[A-Za-z0-9_.-]{1,60}")
@@ -147,6 +149,7 @@ class ShellTable(msgspec.Struct, frozen=True, kw_only=True):
 
 class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     extends: str = ""
+    customers: Literal["", "drivers"] = ""
     runbook: str = ""
     pace: Literal["fixed", "responsive"] = "fixed"
     service: str = "Order store"
@@ -158,6 +161,7 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
     releases: tuple[Release, ...] = ()
     vary: dict[str, tuple[str, ...]] = {}
     param: dict[str, str] = {}
+    jobs: dict[str, str] = {}
     shell: ShellTable = ShellTable()
     orders: OrdersTable = OrdersTable()
     settings: SettingsTable = SettingsTable()
@@ -177,15 +181,20 @@ class CausesFile(msgspec.Struct, frozen=True, kw_only=True):
         return [name for name, cause in self.cause.items() if family in ("", cause.family)]
 
 
-def read_causes_file(path: str, seed: int) -> CausesFile:
-    """Return the file with the values of `[vary]` that `seed` selects. Raise `UsageError` if it is invalid."""
-    document = _read_document(path)
+def read_causes_file(path: str, seed: int, text: str = "", defaults: Mapping[str, Any] | None = None) -> CausesFile:
+    """Return the file with the values of `[vary]` that `seed` selects. Raise `UsageError` if it is invalid.
+
+    `text` stands in for a file that does not exist. A file without `extends` extends the document `defaults`, if any.
+    """
+    document = _read_document(path, text)
     if "extends" in document:
         if (system := normalize_system(document["extends"])) not in SYSTEMS:
             reason = f"expected {', '.join(SYSTEMS)}, not {quote(document['extends'])}{did_you_mean(system, SYSTEMS)}"
             raise ServerFileError(path, "extends", reason)
         _, shipped_path = find_shipped_files(system)
         document = extend_document(_read_document(shipped_path), document)
+    elif defaults is not None:
+        document = extend_document(defaults, document)
     file = msgspec.convert(document, CausesFile)
     values: dict[str, str] = {}
     for key, candidates in file.vary.items():
@@ -196,9 +205,9 @@ def read_causes_file(path: str, seed: int) -> CausesFile:
     return fill_placeholders(file, values, path)
 
 
-def _read_document(path: str) -> dict[str, Any]:
+def _read_document(path: str, text: str = "") -> dict[str, Any]:
     try:
-        document = parse_toml(read_text(path, SERVER_FILE_BYTES_MAX))
+        document = parse_toml(text or read_text(path, SERVER_FILE_BYTES_MAX))
     except DocumentError as error:
         raise UsageError(f"{error.location(path)}: invalid TOML: {error.reason}") from None
     if errors := SchemaCheck(document, CausesFile, errors_max=1).errors:
@@ -242,7 +251,7 @@ def mask_texts(file: CausesFile, passwords: Sequence[str]) -> CausesFile:
     """Mask the passwords in the texts that the trainee reads. Scripts and commands keep them, since they must run."""
 
     def mask(keys: Sequence[str], text: str) -> str:
-        is_shown = keys[0] == "roles" or (keys[-1] in _SHOWN_KEYS and keys[0] not in ("shell", "vary", "param"))
+        is_shown = keys[0] == "roles" or (keys[-1] in _SHOWN_KEYS and keys[0] not in ("shell", "vary", "param", "jobs"))
         return mask_sentence(text, passwords) if is_shown else text
 
     return _map_strings(file, mask)
@@ -270,11 +279,14 @@ def _find_errors(file: CausesFile) -> Iterator[tuple[str, str]]:
                 yield f"shell.{table}", f"{quote(name)} is not a valid name"
     for name in sorted(shell.command.keys() & USAGES.keys() | shell.file.keys() & {"data", "logs"}):
         yield "shell", f"the name {name} is built in; choose another"
+    for name in file.jobs:
+        if not _JOB_NAME.fullmatch(name) or RESERVED_SERVER_NAME.fullmatch(name):
+            yield "jobs", f"{quote(name)} is not a valid name; expected a word such as reports, in lower case"
     yield from _find_check_errors(file)
     yield from _find_release_errors(file.releases, ())
     for name, cause in file.cause.items():
         if not _IDENTIFIER.fullmatch(name) or name == RANDOM_CAUSE:
-            yield f"cause.{name}", "expected a name such as full_disk, in lower case"
+            yield f"cause.{name}", "expected a name such as full_disk, of 2 to 40 characters in lower case"
         for key, reason in _find_cause_errors(cause, file):
             yield f"cause.{name}.{key}", reason
 

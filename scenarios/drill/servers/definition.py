@@ -14,7 +14,7 @@ import os
 import random
 import re
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 from zlib import crc32
@@ -26,12 +26,12 @@ from cluster.commands.normalization import match_name
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.external.programs.options import user_python_path
-from cluster.external.server_spec import build_server_spec
+from cluster.external.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.external.workloads import WORKLOADS
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.host import build_search_path
 from cluster.server_file.loading import load_server_file
-from cluster.server_file.model import ServerFile
+from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import list_spellings
 from cluster.server_file.placeholders import list_passwords
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
@@ -47,8 +47,14 @@ from scenarios.drill.servers.causes_file import (
     read_causes_file,
     read_runbook,
 )
+from scenarios.drill.servers.jobs import add_jobs
+from scenarios.drill.servers.measurements import REQUEST_LOG
+from scenarios.drill.servers.own.baseline import Baseline
+from scenarios.drill.servers.own.generator import choose_job, generate_causes
+from scenarios.drill.servers.own.server_file import build_defaults, check_causes, check_suitability, equip
 from scenarios.drill.servers.requirements import check_precondition, explain_unavailable, find_missing_key
 from scenarios.drill.servers.systems import CAUSES_SUFFIX, SLUG_SUFFIX, SYSTEMS, find_shipped_files, normalize_system
+from scenarios.drill.servers.traffic import FAILED_SHARE_MAX
 from scenarios.drill.trainee.actions import SERVER_FAMILY
 from scenarios.spec.causes import RANDOM_CAUSE
 from scenarios.spec.diagnoses import Diagnosis
@@ -58,6 +64,7 @@ from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo
 from scenarios.spec.processes import ProcessSpec
 
 BASELINE_BATCHES: Final = 2
+_DRIVERS_OBJECTIVE: Final = f"{1 - FAILED_SHARE_MAX:.0%} of requests succeed in time, and background work keeps up"
 RECOVERY_TARGET_S: Final = 300.0  # typing commands takes longer than choosing from a menu
 _CODE: Final = re.compile(r"([1-9][0-9]{0,3})-[0-9a-f]{6}")
 # The numbers of causes in 0.7.0, where only some seeds drew or offered the restores. These values never change.
@@ -77,6 +84,23 @@ _ORIGINAL_DIAGNOSES: Final = {
     ("etcd-drill", "other-1"): Choice("partition", "A network partition separates the members from each other"),
     ("etcd-drill", "other-3"): Choice("slow_disk", "Slow disk writes make the members elect leaders repeatedly"),
 }
+
+
+class Setup(msgspec.Struct, frozen=True):
+    """What a drill needs besides its files.
+
+    Attributes:
+        params: The values of `--param`.
+        baseline: Set for a drill on a team's own application; see `own.preparation`.
+        unpaged: Why a generated cause turned out to be of no use, by its name.
+    """
+
+    params: dict[str, str] = {}
+    baseline: Baseline | None = None
+    unpaged: dict[str, str] = {}
+
+
+NO_SETUP: Final = Setup()
 
 
 class ServerDrill(msgspec.Struct, frozen=True):
@@ -102,6 +126,24 @@ class ServerDrill(msgspec.Struct, frozen=True):
     code: str = ""
     own_causes: tuple[str, ...] = ()
     runbook: str = ""
+    setup: Setup = NO_SETUP
+
+    @property
+    def baseline(self) -> Baseline | None:
+        return self.setup.baseline
+
+    @property
+    def request_log(self) -> str:
+        """The log in which faultline reports the customers' requests."""
+        return APPLICATION if self.baseline is None else REQUEST_LOG
+
+    @property
+    def serving(self) -> list[Server]:
+        """The servers that the customers' requests may need."""
+        if self.baseline is None:
+            return [server for server in self.servers.servers if server.client]
+        path = self.baseline.customer_path
+        return [server for server in self.servers.servers if server.group in path and not server.is_driver]
 
     @property
     def drawn_causes(self) -> list[str]:
@@ -125,7 +167,14 @@ class ServerDrill(msgspec.Struct, frozen=True):
 
 
 def load_server_drill(
-    source: str, seed: int, cause: str = "", *, family: str = "", is_scripted: bool = False, is_new_seed: bool = False
+    source: str,
+    seed: int,
+    cause: str = "",
+    *,
+    family: str = "",
+    is_scripted: bool = False,
+    is_new_seed: bool = False,
+    setup: Setup = NO_SETUP,
 ) -> ServerDrill:
     """Load a shipped system or a pair of files. `cause` is a name or a code; without one, the seed picks the cause.
 
@@ -136,9 +185,11 @@ def load_server_drill(
     machine cannot run the cause.
     """
     server_path, causes_path = find_files(source)
-    file = read_causes_file(causes_path, seed)
-    name = re.sub("[^a-z0-9]+", "-", Path(server_path).stem.lower()).strip("-")[:40] or "server"
-    slug = name.removesuffix(SLUG_SUFFIX) + SLUG_SUFFIX
+    if setup.baseline is None:
+        file = read_causes_file(_require_causes_file(causes_path), seed)
+    else:
+        file = _read_application_causes(source, seed, setup)
+    slug = _choose_slug(server_path, is_application=setup.baseline is not None)
     server_path = _choose_server_file(server_path, file)
     own_causes = list_own_causes(causes_path) if file.extends else ()
     runbook = read_runbook(file, causes_path)
@@ -155,8 +206,8 @@ def load_server_drill(
     if given_code or not (is_new_seed or requested not in ("", *coded)):
         count = int(given_code[1]) if given_code else len(coded if has_code else seeded)
         file = replace(file, cause=dict(list(file.cause.items())[:count]))
-    servers = load_server_file(server_path, WORKLOADS, file.param)
-    _check_servers(servers, file, causes_path)
+    servers = load_server_file(server_path, WORKLOADS, file.param | setup.params)
+    _check_servers(servers, file, causes_path, is_application=setup.baseline is not None)
     search_path = _build_search_path(servers)
     _require_clients(file, search_path, slug)
     unavailable = {
@@ -164,6 +215,7 @@ def load_server_drill(
         for name, each in file.cause.items()
         if (reason := explain_unavailable(each.requires) or check_precondition(each.precondition, search_path))
     }
+    unavailable |= setup.unpaged
     candidates = [requested] if requested else _list_drawn_causes(file, family, own_causes)
     names = [name for name in candidates if name not in unavailable]
     if not names:
@@ -174,16 +226,15 @@ def load_server_drill(
     cause = _draw_cause(file, names, seed)
     code = _encode_cause(cause, len(file.cause), seed) if has_code else ""
 
-    options = UserNodeOptions(command=(), python_path=user_python_path())
-    lab = build_server_spec(server_path, workload="lin-kv", rate=0, seed=seed, params=file.param, options=options)
+    lab = _build_lab(server_path, seed, file.param | setup.params, file.jobs, is_application=setup.baseline is not None)
     drill = ServerDrill(
-        source, slug, seed, file, cause, lab, search_path, unavailable, family, code, own_causes, runbook
+        source, slug, seed, file, cause, lab, search_path, unavailable, family, code, own_causes, runbook, setup
     )
     return replace(drill, file=mask_texts(file, drill.list_passwords()))
 
 
 def find_files(source: str) -> tuple[str, str]:
-    """Return the paths of the server file, which need not exist, and of the causes file. `source` may name either."""
+    """Return the paths of the server file and of the causes file, which need not exist. `source` may name either."""
     name = normalize_system(source)
     if name in SYSTEMS:
         return find_shipped_files(name)
@@ -193,9 +244,86 @@ def find_files(source: str) -> tuple[str, str]:
             "a drill runs only on servers that faultline starts"
         )
     stem = os.path.expanduser(source).removesuffix(CAUSES_SUFFIX).removesuffix(".toml")
-    if not os.path.exists(causes_path := f"{stem}{CAUSES_SUFFIX}"):
-        raise UsageError(f"{causes_path} does not exist; a drill's causes must be in a file named NAME{CAUSES_SUFFIX}")
-    return f"{stem}.toml", causes_path
+    if source.endswith(CAUSES_SUFFIX):
+        _require_causes_file(f"{stem}{CAUSES_SUFFIX}")
+    return f"{stem}.toml", f"{stem}{CAUSES_SUFFIX}"
+
+
+def _require_causes_file(path: str) -> str:
+    if not os.path.exists(path):
+        raise UsageError(f"{path} does not exist; a drill's causes must be in a file named NAME{CAUSES_SUFFIX}")
+    return path
+
+
+def has_causes_file(source: str) -> bool:
+    return os.path.exists(find_files(source)[1])
+
+
+def _choose_slug(server_path: str, *, is_application: bool) -> str:
+    path = Path(server_path).absolute()
+    is_unnamed = is_application and path.stem == "app"  # each application must have a history of its own
+    name = re.sub("[^a-z0-9]+", "-", (path.parent.name if is_unnamed else path.stem).lower())
+    return (name.strip("-")[:40] or "server").removesuffix(SLUG_SUFFIX) + SLUG_SUFFIX
+
+
+def _build_lab(
+    server_path: str, seed: int, params: Mapping[str, str], jobs: Iterable[str], *, is_application: bool
+) -> LabSpec:
+    def adapt(file: ServerFile) -> ServerFile:
+        return add_jobs(equip(file) if is_application else file, jobs)
+
+    options = UserNodeOptions(command=(), python_path=user_python_path(), keeps_stopped=is_application)
+    workload = NO_WORKLOAD if is_application else "lin-kv"
+    return build_server_spec(
+        server_path, workload=workload, rate=0, seed=seed, params=params, options=options, adapt=adapt
+    )
+
+
+# ---- a team's own application
+
+
+def uses_drivers(source: str, params: Mapping[str, str]) -> bool:
+    """Return whether the drivers of the server file are the customers. Otherwise they use a server's `client`."""
+    server_path, causes_path = find_files(source)
+    if not source.endswith(".toml"):
+        return False
+    if not os.path.exists(causes_path):
+        servers = load_server_file(server_path, WORKLOADS, params)
+        return servers.is_application or not any(server.client for server in servers.servers)
+    file = read_causes_file(causes_path, seed=0)
+    if file.extends or file.customers:
+        return not file.extends
+    servers = load_server_file(_choose_server_file(server_path, file), WORKLOADS, file.param | dict(params))
+    return servers.is_application and not any(server.client for server in servers.servers)
+
+
+def build_survey_lab(source: str, setup: Setup) -> LabSpec:
+    """Return the lab in which to measure an application's baseline. Raise `UsageError` if it cannot have a drill."""
+    server_path, causes_path = find_files(source)
+    file = read_causes_file(causes_path, seed=0) if os.path.exists(causes_path) else CausesFile()
+    params = file.param | setup.params
+    servers = load_server_file(server_path, WORKLOADS, params)
+    _check_servers(servers, file, causes_path, is_application=True)
+    jobs = list(file.jobs if file.cause else filter(None, [choose_job(servers)]))
+    return _build_lab(server_path, 0, params, jobs, is_application=True)
+
+
+def write_causes(source: str, seed: int, setup: Setup) -> str:
+    """Return the text of the causes that are generated for an application."""
+    assert setup.baseline is not None
+    servers = load_server_file(find_files(source)[0], WORKLOADS, setup.params)
+    return generate_causes(servers, setup.baseline, seed)
+
+
+def _read_application_causes(source: str, seed: int, setup: Setup) -> CausesFile:
+    server_path, causes_path = find_files(source)
+    text = "" if os.path.exists(causes_path) else write_causes(source, seed, setup)
+    params = read_causes_file(causes_path, seed, text).param | setup.params
+    defaults = build_defaults(load_server_file(server_path, WORKLOADS, params))
+    return read_causes_file(causes_path, seed, text, defaults)
+
+
+# ---- checks and choices
 
 
 def _choose_server_file(path: str, file: CausesFile) -> str:
@@ -209,18 +337,23 @@ def _choose_server_file(path: str, file: CausesFile) -> str:
     return find_shipped_files(normalize_system(file.extends))[0]
 
 
-def _check_servers(servers: ServerFile, file: CausesFile, causes_path: str) -> None:
+def _check_servers(servers: ServerFile, file: CausesFile, causes_path: str, *, is_application: bool) -> None:
     for server in servers.servers:
         if server.is_attached:
             reason = "a drill damages its servers, so it refuses one that faultline did not start; use `command`"
             raise ServerFileError(servers.path, f"{server.table}.address", reason)
-        if server.name == APPLICATION:
+        if server.name == APPLICATION and not is_application:
             raise ServerFileError(servers.path, server.table, "the drill's application has this name; choose another")
+        for name in file.jobs.keys() & {server.name, server.group}:
+            raise ServerFileError(causes_path, f"jobs.{name}", "a server has this name; choose another")
+    if is_application:
+        check_suitability(servers)
+        check_causes(file, causes_path)
     for name, cause in file.cause.items():
         for requirement in cause.requires:
             if key := find_missing_key(requirement, servers):
                 raise ServerFileError(causes_path, f"cause.{name}.requires", f"{servers.path} does not set {key}")
-    groups = [server.group for server in servers.servers]
+    groups = [*(server.group for server in servers.servers), *file.jobs]
     for name in file.roles:
         if name not in groups:
             raise ServerFileError(causes_path, f"roles.{name}", f"no such server table{did_you_mean(name, groups)}")
@@ -262,9 +395,10 @@ def _match_cause(requested: str, file: CausesFile, seed: int, path: str) -> str:
         return codes[requested]
     if (name := match_name(requested, file.cause)) is None:
         advice = f", or run a drill with --family {' or '.join(file.families)}" if file.families else ""
+        place = path if os.path.exists(path) else "the file that --save-causes writes"
         raise UsageError(
             f"--cause: unknown cause {requested[:40]!r}; omit the option{advice}. "
-            f"The names reveal the answers, and are in {path}"
+            f"The names reveal the answers, and are in {place}"
         )
     return name
 
@@ -300,9 +434,10 @@ def _require_clients(file: CausesFile, search_path: str, slug: str) -> None:
 def build_spec(drill: ServerDrill) -> IncidentSpec:
     """Return the texts of a drill in the form that the console and the reports use. The spec contains no scripts."""
     cause = drill.cause
+    failure = "failed or slow request" if drill.baseline is None else "failed, slow or missed request"
     return IncidentSpec(
         scenario=ScenarioInfo(drill.slug, title=cause.diagnosis, family=SERVER_FAMILY),
-        report=OriginalReport(goal=OBJECTIVE),
+        report=OriginalReport(goal=OBJECTIVE if drill.baseline is None else _DRIVERS_OBJECTIVE),
         processes=tuple(ProcessSpec(name, "server") for name in drill.servers.names),
         settings=(),
         drill=DrillSpec(
@@ -314,7 +449,7 @@ def build_spec(drill: ServerDrill) -> IncidentSpec:
             service=_describe_service(drill),
             trigger=cause.trigger,
             severity=cause.severity,
-            impact=ImpactUnit(one="failed or slow request", many="failed or slow requests"),
+            impact=ImpactUnit(one=failure, many=f"{failure}s"),
             detail=DetailQuestion(question=drill.file.question) if cause.detail else None,
             action_items=tuple(ActionItem(text=text) for text in cause.action_items),
         ).with_both_diagnosis_forms(),
@@ -330,13 +465,29 @@ def _list_diagnoses(drill: ServerDrill) -> tuple[Diagnosis, ...]:
     return (*causes, *others)
 
 
-def _describe_service(drill: ServerDrill) -> ServiceOverview:
+def _list_components(drill: ServerDrill) -> list[Component]:
+    """Return the customers' component, which has no process, and one for each `[server.NAME]` table."""
     servers = drill.servers.servers
-    called = tuple(dict.fromkeys(server.group for server in servers if server.client))
-    components = [Component(name=APPLICATION, processes=(), role="stores orders and reads them back", calls=called)]
-    for group in dict.fromkeys(server.group for server in servers):
+    components = []
+    if drill.baseline is None:
+        called = tuple(dict.fromkeys(server.group for server in servers if server.client))
+        role = "stores orders and reads them back"
+        components.append(Component(name=APPLICATION, processes=(), role=role, calls=called))
+    routes = drill.baseline.routes if drill.baseline else {}
+    used = (name for route in routes for name in route)  # from the customers inwards
+    for group in dict.fromkeys([*used, *(server.group for server in servers)]):
         names = tuple(server.name for server in servers if server.group == group)
-        components.append(Component(name=group, processes=names, role=drill.file.roles.get(group, "")))
+        role = drill.file.roles.get(group, "")
+        if drill.baseline is not None and group in drill.baseline.drivers:
+            names = ()
+            role = role or "stands for the customers"
+        calls = tuple(route.target for route in routes if route.caller == group != route.target)
+        components.append(Component(name=group, processes=names, role=role, calls=calls))
+    return components
+
+
+def _describe_service(drill: ServerDrill) -> ServiceOverview:
+    components = _list_components(drill)
     runbook = f" To read your team's runbook, run `less {RUNBOOK_FILE}` in the shell." if drill.runbook else ""
     summary = f"{drill.file.summary}{runbook}".strip()
     return ServiceOverview(name=drill.file.service, summary=summary, components=tuple(components))

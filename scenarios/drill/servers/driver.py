@@ -8,12 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import random
-import shutil
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from functools import cached_property, partial
-from math import ceil, inf
+from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -22,8 +21,6 @@ from msgspec.structs import replace
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.passwords import mask_credentials, mask_echoes, mask_passwords
-from cluster.session.commander import LabCommander
-from cluster.session.live import LiveSession
 from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.batch_result import BatchResult
@@ -33,34 +30,30 @@ from scenarios.drill.engine.pace import Pace
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.recovery import first_recovery_s
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
-from scenarios.drill.engine.server_outcome import AddedOutage, Damage, Inspection, Leftover, ServerOutcome, TrialResult
+from scenarios.drill.engine.server_outcome import AddedOutage, Inspection, Leftover, ServerOutcome, TrialResult
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
-from scenarios.drill.servers import measurements, shells, workspace
+from scenarios.drill.servers import measurements, shells
 from scenarios.drill.servers.added_impact import Period, find_added_outages
 from scenarios.drill.servers.alerts import ServerAlertMonitor
-from scenarios.drill.servers.application import APPLICATION, FAILED_SHARE_MAX, Application, Request
-from scenarios.drill.servers.causes_file import INVENTED_ORDERS, HealthCheck, ServerCause, fill_placeholders
+from scenarios.drill.servers.causes_file import HealthCheck, ServerCause
 from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
 from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.comparison.recorder import Report, StateRecorder, list_scripts
 from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
+from scenarios.drill.servers.final_steps import FinalSteps
 from scenarios.drill.servers.guard import FOLDER_NAME
-from scenarios.drill.servers.inspection import (
-    FAILOVER_TIMEOUT_S,
-    HEALTH_PATIENCE_S,
-    HEALTH_TIMEOUT_S,
-    FailoverTest,
-    find_damage,
-    find_invented_orders,
-)
-from scenarios.drill.servers.ledger import Ledger
+from scenarios.drill.servers.inspection import HEALTH_PATIENCE_S, HEALTH_TIMEOUT_S, find_damage
 from scenarios.drill.servers.leftovers import LeftoverFinder
 from scenarios.drill.servers.moved_lines import MovedLines
 from scenarios.drill.servers.observer import ServerObserver
-from scenarios.drill.servers.operations import Operations, list_infrastructure
+from scenarios.drill.servers.operations import Operations
+from scenarios.drill.servers.order_traffic import OrderTraffic
+from scenarios.drill.servers.own.traffic import DriverTraffic
+from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Connection, Request, Traffic
 from scenarios.drill.servers.trial import TRIAL_MAX_S, run_trial
+from scenarios.drill.servers.workbench import Workbench, open_lab
 from scenarios.drill.trainee.actions import DrillAction, LineId
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
@@ -69,14 +62,14 @@ from scenarios.drill.trainee.shell_effects import is_read_only
 POLL_INTERVAL_S = 0.1
 HOST_STALL_MIN_S = 0.5  # a timer that is this late makes a request slow; drawing the console takes less
 FAILOVER_STALL_MIN_S = 3.0  # servers may replace their primary by themselves after a stall of the host this long
-WARMUP_REQUESTS = 10  # consecutive successes
+WARMUP_S = 1.0  # this long, every request must succeed
 WARMUP_TIMEOUT_S = 60
 PAGE_TIMEOUT_S = 60
 LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
-AUDIT_PATIENCE_S = 5.0  # the final audit ends after this long without progress
-RECOVERED_AUDIT_PATIENCE_S = 20.0  # a stall of the host must not cost a good repair its score
 OUTPUT_LINES_MAX = 20
-SHORT_BATCH_REQUESTS_MIN = 20  # 2 s of traffic; with fewer, the host has stalled, and the batch shows too little
+SHORT_BATCH_TRAFFIC_S = (
+    2.0  # with fewer requests than this usually has, the host has stalled, and the batch shows too little
+)
 
 
 class ServerDriver:
@@ -85,8 +78,7 @@ class ServerDriver:
     Attributes:
         perform_line: Performs a console command that is typed in a shell, such as `ack`, and returns the reply.
         on_stop: Receives the log files, just before they are removed.
-        names_silent_commands: Whether a script that fails without output is described by its last command. That
-            helps the file's author, but would reveal the cause to a trainee.
+        names_silent_commands: See `Workbench`.
     """
 
     needs_unmitigated_rerun = False
@@ -106,14 +98,17 @@ class ServerDriver:
         self._passwords = drill.list_passwords()
         self._batch_s = batch_s
         self._journal = journal
-        self._ledger = Ledger(has_random_values=drill.file.orders.random_values)
-        self._monitor = ServerAlertMonitor()
+        self._traffic: Traffic
+        if drill.baseline is None:
+            self._traffic = OrderTraffic(drill, journal.now_s)
+        else:
+            self._traffic = DriverTraffic(drill.baseline, journal.now_s)
+        self._monitor = ServerAlertMonitor(self._traffic.thresholds)
         self._requests: list[Request] = []  # of the completed batches
         self._observations: dict[float, BatchObservation] = {}  # by the batch's start
         self._between_batches: BatchObservation | None = BatchObservation()
         self._injection_s = (inf, inf)
         self._triggered_s = inf  # later than the injection's start if an innocent release comes first
-        self._audited_s = inf
         self._host_stalls: list[Period] = []
         self._surviving_servers: set[str] = set()  # those that the injection left running, and that are still needed
         self._cause_check: shells.ScriptResult | None = None
@@ -123,8 +118,7 @@ class ServerDriver:
         self._comparison = Report()
         self._detail_candidates = list_detail_candidates(drill)
         self.changes: tuple[Change, ...] = ()
-        self._final_step = ""
-        self._final_step_due_s = inf
+        self._steps = FinalSteps(journal)
         self.perform_line: Callable[[str], str] = lambda line: "no console is attached"
         self.on_stop: Callable[[Sequence[Path]], None] | None = None
         self._is_running = False
@@ -140,53 +134,47 @@ class ServerDriver:
         With `proves_health`, raise `EnvironmentFailed` if a health check or a probe fails on the new cluster.
         """
         self._journal.announce("starting the servers")
-        session = await LiveSession.open(self._drill.lab)
-        self._lab = lab = LabCommander(session)
-        try:
-            await lab.wait_until(lambda: lab.view.traffic.phase == PHASE_RUNNING, None)
-            self._create_parts()
-            self._operations = Operations(
-                lab, self._drill.servers, self._application, self.perform_line, self._log_output
-            )
-            async with (
-                shells.serve_shells(session.run_dir, self._drill.seed, self._operations) as self._end_shells,
-                asyncio.TaskGroup() as self._tasks,
-            ):
-                self._poller = self._run_in_background(self._poll())
-                if proves_health:
-                    await self._prove_health()
-                await self._prepare()
-                self._is_running = True
-                yield
-                for task in self._background:
-                    task.cancel()
-        finally:
-            self._is_running = False
-            if self.on_stop is not None and lab.view.lab is not None:
-                # The lab's logs replace the shell's copies, which lack the hidden lines. Only the shell has `app.log`.
-                folders = (session.run_dir / FOLDER_NAME / "home/logs", Path(lab.view.lab.log_dir))
-                self.on_stop([path for folder in folders for path in folder.glob("*.log")])
-            await session.close(end=True)
-            lab.receiver.cancel()
+        async with open_lab(self._drill.lab) as self._lab:
+            try:
+                await self._lab.wait_until(lambda: self._lab.view.traffic.phase == PHASE_RUNNING, None)
+                self._create_parts()
+                async with (
+                    shells.serve_shells(
+                        self._workbench.run_dir, self._drill.seed, self._operations
+                    ) as self._end_shells,
+                    asyncio.TaskGroup() as self._tasks,
+                ):
+                    self._poller = self._run_in_background(self._poll())
+                    if proves_health:
+                        await self._prove_health()
+                    await self._prepare()
+                    self._is_running = True
+                    yield
+                    for task in self._background:
+                        task.cancel()
+            finally:
+                self._is_running = False
+                self._offer_logs()
+
+    def _offer_logs(self) -> None:
+        opened = self._lab.view.lab
+        if self.on_stop is not None and opened is not None:
+            # The lab's logs replace the shell's copies, which lack the hidden lines. Only the shell has `app.log`.
+            folders = (self._lab.session.run_dir / FOLDER_NAME / "home/logs", Path(opened.log_dir))
+            self.on_stop([path for folder in folders for path in folder.glob("*.log")])
 
     def _create_parts(self) -> None:
-        assert self._lab.view.lab is not None
-        servers = self._lab.view.lab.servers
-        values = workspace.list_placeholders(servers) | workspace.list_setup_placeholders(self._drill.servers, servers)
-        file = fill_placeholders(self._drill.file, values, self._drill.source)
-        self._drill = replace(self._drill, file=file)
-        self._passwords = self._drill.list_passwords()  # one in `shell.env` may have had a placeholder
-        run_dir = self._lab.session.run_dir
-        infrastructure = list_infrastructure(self._drill.servers)
-        if not file.releases and shutil.which(APPLICATION, path=self._drill.search_path):
-            infrastructure.remove(APPLICATION)  # the file's scripts may mean the user's own program
-        shell = workspace.attach_runbook(workspace.keep_used_firewalls(file), self._drill.runbook)
-        folder = workspace.create_workspace(run_dir, shell, servers, self._drill.search_path, infrastructure)
-        self._application = Application(self._lab, self._ledger, self._journal.now_s, self._add_request, file.releases)
-        self._commands = CommandLog(folder, self._journal, self._application.request_audit, self._passwords)
-        self._observer = ServerObserver(folder / "home/logs", self._commands.report_write_error)
-        self._observer.watch(self._application, self._journal.now_s)
-        self._recorder = StateRecorder(file, self._run_cause_script, run_dir, self._passwords)
+        lab = self._lab
+        self._workbench = bench = Workbench(lab, self._drill, names_silent_commands=self.names_silent_commands)
+        self._drill = drill = bench.drill
+        self._passwords = bench.passwords
+        self._commands = CommandLog(bench.folder, self._journal, self._traffic.request_audit, self._passwords)
+        self._observer = ServerObserver(
+            bench.folder / "home/logs", self._commands.report_write_error, drill.request_log
+        )
+        self._traffic.connect(Connection(lab, bench, self._observer, self._monitor, self._add_request))
+        self._recorder = StateRecorder(drill.file, self._run_cause_script, bench.run_dir, self._passwords)
+        self._operations = Operations(lab, drill.servers, self._traffic.commands, self.perform_line, self._log_output)
 
     async def _prove_health(self) -> None:
         file = self._drill.file
@@ -200,12 +188,13 @@ class ServerDriver:
         if self._drill.cause.prepare:
             await self._run_hidden("prepare", self._drill.cause.prepare)
         await self._recorder.record_start()
-        self._run_in_background(self._application.run(random.Random(self._drill.seed)))
+        self._run_in_background(self._traffic.run())
         self._run_in_background(self._run_queued_commands())
         requests = self._observer.requests
+        count = self._traffic.thresholds.count_requests(WARMUP_S)
         try:
             await self._lab.wait_until(
-                lambda: sum(not request.has_failed for request in requests[-WARMUP_REQUESTS:]) == WARMUP_REQUESTS,
+                lambda: sum(not request.has_failed for request in requests[-count:]) == count,
                 WARMUP_TIMEOUT_S,
             )
         except TimeoutError:
@@ -222,7 +211,7 @@ class ServerDriver:
         while True:
             self._observer.read_logs(self._lab.view, self._journal.now_s())
             self._commands.poll()
-            if self._application.has_overdue_request or self._monitor.has_probe_failed(self.cause.alert):
+            if self._traffic.has_overdue_request or any(map(self._monitor.has_probe_failed, self._incident_alerts)):
                 self._journal.report_failure()
             due_s = self._journal.now_s() + POLL_INTERVAL_S
             await asyncio.sleep(POLL_INTERVAL_S)
@@ -231,7 +220,7 @@ class ServerDriver:
 
     def _list_stopped_servers(self) -> set[str]:
         nodes = self._lab.view.nodes
-        return {each.node for each in self._drill.servers.servers if each.client and nodes[each.node].process != "up"}
+        return {each.node for each in self._drill.serving if nodes[each.node].process != "up"}
 
     def _excuse_stopped_servers(self) -> None:
         """Do not blame later failures on the servers that are down now."""
@@ -241,14 +230,22 @@ class ServerDriver:
     def _add_request(self, request: Request) -> None:
         # A server that the cause killed may die of it again, so it counts only if a command stopped it.
         stopped = self._list_stopped_servers() & (self._surviving_servers | self._operations.stopped)
-        request = request._replace(is_server_stopped=bool(stopped) or not self._application.is_up)
+        request = request._replace(is_server_stopped=bool(stopped) or not self._traffic.is_up)
         self._observer.add_request(request)
         self._monitor.add(request)
         if request.has_failed:
             self._journal.report_failure()
         if self._injection_s[1] < inf:  # a repair must not race the injection
-            for alert in self._monitor.evaluate(self._ledger.lost_count):
+            for alert in self._monitor.evaluate(self._traffic.lost_count):
                 self._journal.page(alert)
+
+    @property
+    def _incident_alerts(self) -> list[str]:
+        """The alerts that show the incident although no request fails."""
+        return [name for name in (self.cause.alert, self._traffic.alert) if name]
+
+    def _find_alert_since(self, at_s: float) -> str:
+        return next((name for name in self._incident_alerts if self._monitor.has_fired_since(name, at_s)), "")
 
     def finish(self) -> None:
         self._is_running = self._journal.is_batch_running = False
@@ -260,9 +257,7 @@ class ServerDriver:
 
     async def conclude(self, *, inspects: bool = True) -> None:
         """Audit the orders, check whether the cause is gone, and test the cluster that is left."""
-        # The audit continues for as long as it makes progress, so it has no limit to count down.
-        self._begin_step("checking that the cause is gone, and that no acknowledged write was lost", inf)
-        await self._run_final_audit()
+        await self._traffic.audit(self._steps, has_recovered=self._journal.recovered)
         if self._injection_s[1] == inf:
             return
         if inspects:  # first, because a check may change something
@@ -273,25 +268,21 @@ class ServerDriver:
         self._inspection = await self._inspect()
         if self.cause.trial is not None and not self._cause_check.exit_code:
             self._trial = await self.run_trial()
-        failover = self._drill.file.failover
-        # What a trial has broken must not count as the trainee's damage.
-        is_intact = self._trial is None or self._trial.verdict == "passed"
-        if failover is not None and is_intact and not self._ledger.count_unread_since(self._audited_s):
-            self._begin_step("testing a failover", FAILOVER_TIMEOUT_S)
-            test = FailoverTest(self._lab, self._ledger, self._run_cause_script, self._report_step)
-            self._inspection = replace(self._inspection, failover=await test.run(failover))
+        if self._trial is None or self._trial.verdict == "passed":  # what a trial has broken is no one's damage
+            is_repaired = self._journal.recovered and bool(self._is_cause_gone())
+            self._inspection = await self._traffic.run_last_test(self._inspection, self._steps, is_repaired=is_repaired)
 
     async def run_trial(self, *, is_repaired: bool = True) -> TrialResult:
         """Repeat the cause's trigger. Call this only after `finish`."""
         assert self.cause.trial is not None
-        self._begin_step(escape_line(f"trying the repair against {self.cause.trial.trigger}"), TRIAL_MAX_S)
-        return await run_trial(self.cause.trial, self._application, self._run_cause_script, is_repaired=is_repaired)
+        self._steps.begin(escape_line(f"trying the repair against {self.cause.trial.trigger}"), TRIAL_MAX_S)
+        return await run_trial(self.cause.trial, self._traffic, self._run_cause_script, is_repaired=is_repaired)
 
     async def _find_leftovers(self) -> tuple[Leftover, ...]:
         has_stalled = any(ended_s - began_s >= FAILOVER_STALL_MIN_S for began_s, ended_s in self._host_stalls)
         was_disturbed = has_stalled or any(remark.kind == "inject" for remark in self._journal.remarks)
         found = self._leftover_finder.find(self._operations.wiped, was_disturbed=was_disturbed)
-        self._comparison = await self._recorder.compare()
+        self._comparison = await self._recorder.compare(self._traffic.is_routine_change)
         found += [Leftover("server", text) for text in self._comparison.changes]
         return tuple(sorted(found, key=lambda leftover: not leftover.is_charged))
 
@@ -299,48 +290,16 @@ class ServerDriver:
         self._commands.poll()
         return any(each.can_change_servers and not is_read_only(each.action.argument) for each in self._journal.actions)
 
-    def _begin_step(self, text: str, limit_s: float) -> None:
-        self._final_step_due_s = self._journal.now_s() + limit_s
-        self._report_step(text)
-
-    def _report_step(self, text: str) -> None:
-        """Report a part of the step that has begun."""
-        self._final_step = text
-        self._journal.announce(self.final_step)
-
     @property
     def final_step(self) -> str:
-        remaining_s = self._final_step_due_s - self._journal.now_s()
-        if not 0 < remaining_s < inf:
-            return self._final_step
-        return f"{self._final_step} (up to {ceil(remaining_s)} s)"
-
-    async def _run_final_audit(self) -> None:
-        self._audited_s = self._journal.now_s()
-        audit = self._run_in_background(self._application.audit())
-        patience_s = RECOVERED_AUDIT_PATIENCE_S if self._journal.recovered else AUDIT_PATIENCE_S
-        progress = -1
-        while not audit.done() and progress != self._ledger.read_count:
-            progress = self._ledger.read_count
-            await asyncio.wait([audit], timeout=patience_s)
-        audit.cancel()
+        return self._steps.describe()
 
     async def _inspect(self) -> Inspection:
-        file = self._drill.file
-        checks = {name: health for name, health in file.health.items() if name not in self._drill.cause.waives}
+        checks = {name: health for name, health in self._drill.file.health.items() if name not in self.cause.waives}
         if checks:
-            self._begin_step("running the health checks on the cluster", HEALTH_PATIENCE_S + HEALTH_TIMEOUT_S)
+            self._steps.begin("running the health checks on the cluster", HEALTH_PATIENCE_S + HEALTH_TIMEOUT_S)
         damage = await find_damage(checks, self._run_cause_script)
-        if risk := self._application.find_risk():
-            damage += (Damage(APPLICATION, "The application was left in an unsafe state", risk),)
-        names = tuple(checks)
-        if self._ledger.count_unread_since(self._audited_s):
-            return Inspection(names, damage)
-        if file.orders.list and INVENTED_ORDERS not in self._drill.cause.waives:
-            names += (INVENTED_ORDERS,)
-            run_dir = self._lab.session.run_dir
-            damage += await find_invented_orders(file.orders.list, self._ledger, self._run_cause_script, run_dir)
-        return Inspection(names, damage)
+        return await self._traffic.inspect(Inspection(tuple(checks), damage))
 
     def _is_cause_gone(self) -> bool | None:
         if self._cause_check is None:
@@ -356,26 +315,22 @@ class ServerDriver:
 
     @property
     def unrestored_count(self) -> int:
-        """The number of orders that a partial restore has left missing, beyond the limit of `loses_writes_s`."""
-        return self._ledger.count_unrestored() if self.cause.loses_writes_s else 0
+        return self._traffic.unrestored_count
 
     @property
     def outcome(self) -> ServerOutcome:
         cause = self._drill.cause
         mask = partial(mask_passwords, passwords=self._passwords)
         check = self._cause_check
-        losses = self._ledger.group_losses()
+        alert = cause.alert or next(filter(self._monitor.list_periods, self._incident_alerts), "")
         sent, failed = measurements.count_by_second(self._requests)
-        return ServerOutcome(
+        outcome = ServerOutcome(
             source=self._drill.source,
             cause_code=self._drill.code,
             family=self._drill.family,
             outages=measurements.find_outages(self._requests),
             added_outages=self._find_added_outages(),
             first_recovery_s=first_recovery_s(self._journal.valid_affected_batches),
-            acknowledged=len(self._ledger.acknowledged),
-            unverified=self._ledger.count_unread_since(self._audited_s),
-            losses=tuple(measurements.attribute_loss(lost, self._ledger.doomed_s) for lost in losses),
             is_cause_gone=self._is_cause_gone(),
             cause_finding="" if check is None else check.finding,
             inspection=self._inspection,
@@ -388,8 +343,8 @@ class ServerDriver:
             own_causes=self._drill.own_causes,
             sent_by_second=sent,
             failed_by_second=failed,
-            alert=cause.alert,
-            alert_periods=self._monitor.list_periods(cause.alert),
+            alert=alert,
+            alert_periods=self._monitor.list_periods(alert),
             detail_candidates=self._detail_candidates,
             diagnostics=tuple(
                 replace(each, command=mask(each.command), expect=mask(each.expect)) for each in cause.diagnostics
@@ -398,7 +353,9 @@ class ServerDriver:
             other_repair=tuple(map(mask, cause.other_repair)),
             wrong_repair=tuple(map(mask, cause.wrong_repair)),
             why_wrong=cause.why_wrong,
+            params={name: mask(value) for name, value in self._drill.setup.params.items()},
         )
+        return self._traffic.complete(outcome)
 
     def _find_added_outages(self) -> tuple[AddedOutage, ...]:
         journal = self._journal
@@ -409,7 +366,8 @@ class ServerDriver:
         requests = [each for each in self._requests if self._injection_s[0] <= each.answered_s < injected_s]
         commands = [record for record in journal.actions if record.can_change_servers]
         clean_s = next((batch.began_s for batch in journal.valid_affected_batches if batch.clean), inf)
-        return find_added_outages(requests, commands, (journal.alerts[0].at_s, clean_s), self._host_stalls)
+        incident = journal.alerts[0].at_s, clean_s
+        return find_added_outages(requests, commands, incident, self._host_stalls, self._traffic.thresholds.operations)
 
     # ---- the cause
 
@@ -417,22 +375,14 @@ class ServerDriver:
         return await self._run_cause_script(self._drill.cause.check)
 
     async def _run_cause_script(self, script: str, timeout_s: float = shells.SCRIPT_TIMEOUT_S) -> shells.ScriptResult:
-        run = shells.run_traced_script if self.names_silent_commands else shells.run_script
-        result = await run(self._lab.session.run_dir, self._add_prelude(script), timeout_s)
-        return self._mask(result) if result.exit_code else result  # only a failure is quoted
-
-    def _mask(self, result: shells.ScriptResult) -> shells.ScriptResult:
-        return result._replace(lines=[mask_credentials(line, self._passwords) for line in result.lines])
-
-    def _add_prelude(self, script: str) -> str:
-        fault = workspace.build_client_command(self._lab.session.run_dir, "fault")
-        return f"fault() {{ {fault}; }}; CAUSE={self._drill.cause_name}; set -e; {script}"
+        return await self._workbench.run_script(script, timeout_s)
 
     async def _run_hidden(self, key: str, script: str) -> None:
         """Run a script of the cause. Withhold the log lines that would reveal the script."""
         hide = self._drill.cause.hide
         self._observer.hidden = hide
-        with self._application.deployment.excuse_changes():
+        deployment = self._traffic.deployment
+        with nullcontext() if deployment is None else deployment.excuse_changes():
             if key == "inject":
                 await self._roll_out_changes()
             result = await self._run_cause_script(script)
@@ -444,16 +394,15 @@ class ServerDriver:
 
     async def _inject_cause(self) -> None:
         began_s = self._triggered_s = self._journal.now_s()
-        self._injection_s = self._ledger.onset_s = began_s, inf
-        self._leftover_finder = LeftoverFinder(self._lab, self._application.deployment, self.cause.relevant)
+        self._injection_s = began_s, inf
+        self._traffic.begin_injection(began_s)
+        self._leftover_finder = LeftoverFinder(self._lab, self._traffic.deployment, self.cause.relevant)
         await self._run_hidden("inject", self._drill.cause.inject)
         self._leftover_finder.excuse_changes()
         self._operations.wiped.clear()
         self._run_in_background(self._recorder.record_injection(self._has_trainee_acted))
         self._injection_s = began_s, self._journal.now_s()
-        if loses_writes_s := self._drill.cause.loses_writes_s:
-            self._ledger.doomed_s = began_s - loses_writes_s, self._injection_s[1]
-        self._application.request_audit()  # random reads may take minutes to find a few missing orders
+        self._traffic.end_injection(self._injection_s[1])
         self._surviving_servers = {server.node for server in self._drill.servers.servers}
         self._excuse_stopped_servers()
         expected = self._drill.cause.alert
@@ -467,21 +416,10 @@ class ServerDriver:
             page = f"{expected} page".strip()
             reason = f"cause.{self._drill.cause_name}.inject caused no {page} within {PAGE_TIMEOUT_S} s"
             raise EnvironmentFailed(reason) from None
-        self._ledger.onset_s = began_s, self._journal.now_s()
-        if not self._drill.cause.needs_all_orders:
-            self._run_in_background(self._write_off_unrestorable_orders())
+        self._run_in_background(self._traffic.follow_incident(self._journal.now_s(), self.check_cause))
         for name in self._drill.file.alert:
             if name != expected:  # only now, because a script's times count from the first page
                 self._start_probe(name)
-
-    async def _write_off_unrestorable_orders(self) -> None:
-        """Let the service recover from a cause that destroys orders, and whose check does not ask for them."""
-        while True:
-            await asyncio.sleep(shells.PROBE_INTERVAL_S)
-            if self._ledger.awaited and (await self.check_cause()).exit_code == 0:
-                break
-        await self._application.audit()
-        self._ledger.write_off()  # even after a partial restore, which must not be worse than none
 
     async def _log_earlier_changes(self) -> None:
         """Spread the harmless changes that precede the trigger over the baseline."""
@@ -506,7 +444,8 @@ class ServerDriver:
                 self._triggered_s = self._journal.now_s()
             self._log_change(text)
             if text in releases:
-                self._application.deployment.deploy(releases[text])
+                assert self._traffic.deployment is not None
+                self._traffic.deployment.deploy(releases[text])
         self._run_in_background(self._log_later_changes(plan.later))
 
     async def _log_later_changes(self, texts: list[str]) -> None:
@@ -521,13 +460,13 @@ class ServerDriver:
 
     def _start_probe(self, name: str) -> None:
         def add_result(result: shells.ScriptResult) -> None:
-            result = self._mask(result)
+            result = self._workbench.mask(result)
             at_s = self._journal.now_s()
             self._monitor.add_probe(name, at_s, result.finding)
             if result.finding:
                 self._observer.add_event(measurements.ALERT_LOG, at_s, "WARN", f"{name}: {result.finding}", name)
 
-        script = self._add_prelude(self._drill.file.alert[name].probe)
+        script = self._workbench.add_prelude(self._drill.file.alert[name].probe)
         self._run_in_background(shells.repeat_script(self._lab.session.run_dir, script, add_result))
 
     # ---- batches
@@ -556,9 +495,9 @@ class ServerDriver:
             self._excuse_stopped_servers()
         truth = GroundTruth(impact=len(failed))
         if batch.affected:
-            truth = measurements.build_ground_truth(self._drill.cause, observation, failed)
-        if self._monitor.has_fired_since(self._drill.cause.alert, began_s):
-            truth = replace(truth, alert=self._drill.cause.alert)
+            truth = measurements.build_ground_truth(self._drill.cause, observation, failed, self._drill.request_log)
+        if alert := self._find_alert_since(began_s):
+            truth = replace(truth, alert=alert)
         if is_onset:
             truth = replace(truth, faults=(InjectedFault(self._triggered_s - began_s, "the root cause was injected"),))
         verdict = "FAIL" if is_onset or truth.alert else self._judge(requests, failed)
@@ -581,9 +520,9 @@ class ServerDriver:
     def _is_clean(self, is_onset: bool) -> bool:
         """Return whether the running batch would be clean if it ended now."""
         requests = self._observer.requests
-        if is_onset or len(requests) < SHORT_BATCH_REQUESTS_MIN:
+        if is_onset or len(requests) < self._traffic.thresholds.count_requests(SHORT_BATCH_TRAFFIC_S):
             return False
-        if self._monitor.has_fired_since(self.cause.alert, self._observer.began_s):
+        if self._find_alert_since(self._observer.began_s):
             return False
         return self._judge(requests, [request for request in requests if request.has_failed]) == "PASS"
 
@@ -622,7 +561,7 @@ class ServerDriver:
     def observe(self, *, is_running: bool = False) -> BatchObservation:
         if self._between_batches is not None:
             return self._between_batches
-        return self._observer.snapshot(self._lab.view, self._journal.now_s(), self._ledger.lost_count)
+        return self._observer.snapshot(self._lab.view, self._journal.now_s(), self._traffic.lost_count)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         return self._observations[batch.began_s]
@@ -660,7 +599,7 @@ class ServerDriver:
         index = self._commands.begin(command, self._journal.now_s())
         result = await shells.run_script(self._lab.session.run_dir, command)
         self._commands.end(index, result.exit_code)
-        lines = mask_echoes(command, self._mask(result).lines)
+        lines = mask_echoes(command, self._workbench.mask(result).lines)
         self._observer.add_shell_output(lines, self._journal.now_s())
         if len(lines) > OUTPUT_LINES_MAX:
             lines = ["… earlier output omitted", *lines[-OUTPUT_LINES_MAX:]]

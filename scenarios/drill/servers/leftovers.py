@@ -18,9 +18,10 @@ from scenarios.drill.servers.deployment import SETTINGS, Deployment
 class LeftoverFinder:
     """Compares the end of a drill with its start. Create it just before the injection."""
 
-    def __init__(self, lab: LabCommander, deployment: Deployment, relevant: Collection[str] | None) -> None:
+    def __init__(self, lab: LabCommander, deployment: Deployment | None, relevant: Collection[str] | None) -> None:
         self._lab = lab
-        self._deployment = deployment
+        self._is_application = deployment is None
+        self._deployment = deployment or Deployment(())  # a team's own application has none that could change
         self._relevant = relevant
         self._primary = find_running_leader(lab.view)
         self.excuse_changes()
@@ -83,4 +84,9 @@ class LeftoverFinder:
     def _list_down(self) -> set[str]:
         view = self._lab.view
         assert view.lab is not None
-        return {server.name for server in view.lab.servers if view.nodes[server.node].process == "down"}
+        down = [server for server in view.lab.servers if view.nodes[server.node].process == "down"]
+        if self._is_application:  # the incident's errors can end a program at any time, which is no one's change
+            faults = (active.fault for active in view.faults.values())
+            stopped = {node for fault in faults if fault.kind in ("stop", "crash") for node in fault.targets}
+            down = [server for server in down if server.node in stopped]
+        return {server.name for server in down}

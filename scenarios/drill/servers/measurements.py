@@ -12,16 +12,20 @@ from cluster.text.escaping import escape_line
 from cluster.text.patterns import compile_pattern
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
 from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
-from scenarios.drill.servers.application import APPLICATION, Request
+from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.causes_file import ServerCause
 from scenarios.drill.servers.ledger import LostOrders
+from scenarios.drill.servers.traffic import Request
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 
 ALERT_LOG = "alerts"
 CHANGE_LOG = "changes"
 SHELL_LOG = "shell"
+REQUEST_LOG = "requests"  # of a team's own application, which may have a program named `app`
 OUTAGE_GAP_S = 3.0  # an outage has ended after this long without a failure
+# In the shell, each line of a log that faultline itself writes begins with this. grep may add a file's name.
+_LOG_FILE_PREFIX = re.compile(r"^(?:\S+\.log:)?\d+\.\d{3} s (?P<level>[A-Z]+) ")
 _FIGURE = re.compile(r"\b\d+(?:\.\d+)?\b")
 
 
@@ -68,11 +72,13 @@ def attribute_loss(lost: LostOrders, doomed_s: tuple[float, float]) -> DataLoss:
     return DataLoss(count, round(lost.after_s, 3), round(lost.before_s, 3), lost.is_written_off or were_doomed)
 
 
-def build_ground_truth(cause: ServerCause, observation: BatchObservation, failed: Sequence[Request]) -> GroundTruth:
-    """Return the facts of an affected batch."""
-    causes = [line for line in observation.lines if _shows_cause(cause, line)]
+def build_ground_truth(
+    cause: ServerCause, observation: BatchObservation, failed: Sequence[Request], request_log: str = APPLICATION
+) -> GroundTruth:
+    """Return the facts of an affected batch. `request_log` is the log in which faultline reports the requests."""
+    causes = [line for line in observation.lines if _shows_cause(cause, line, request_log)]
     causes += _find_diagnostic_lines(cause, observation)
-    symptoms = [line for line in observation.lines if _shows_symptom(cause, line)]
+    symptoms = [line for line in observation.lines if _shows_symptom(cause, line, request_log)]
     examples: dict[str, EvidenceExample] = {}
     for line in (*causes, *symptoms):
         examples.setdefault(line.file, EvidenceExample(line.file, line.number, line.text))
@@ -102,19 +108,25 @@ def _find_diagnostic_lines(cause: ServerCause, observation: BatchObservation) ->
 
 def is_evidence(cause: ServerCause, line: ObservedLine) -> bool:
     """Return whether a line of an affected batch is a relevant pin."""
-    return _shows_cause(cause, line) or _shows_symptom(cause, line)
+    return _shows_cause(cause, line, APPLICATION) or _shows_symptom(cause, line, APPLICATION)
 
 
-def _shows_cause(cause: ServerCause, line: ObservedLine) -> bool:
+def _shows_cause(cause: ServerCause, line: ObservedLine, request_log: str) -> bool:
     if line.process == CHANGE_LOG:
         return line.text == escape_line(cause.change)
-    pattern = cause.app_evidence if line.process == APPLICATION else cause.evidence
+    if line.process == SHELL_LOG:  # it may quote any log
+        text = _LOG_FILE_PREFIX.sub("", line.text)
+        patterns = filter(None, (cause.evidence, cause.app_evidence))
+        return text == escape_line(cause.change) or any(search(pattern, text) for pattern in patterns)
+    pattern = cause.app_evidence if line.process == request_log else cause.evidence
     return line.process != ALERT_LOG and bool(pattern and search(pattern, line.text))
 
 
-def _shows_symptom(cause: ServerCause, line: ObservedLine) -> bool:
-    if line.process in (APPLICATION, ALERT_LOG, CHANGE_LOG):
+def _shows_symptom(cause: ServerCause, line: ObservedLine, request_log: str) -> bool:
+    if line.process in (request_log, ALERT_LOG, CHANGE_LOG):
         return line.level in ("WARN", "ERROR")
+    if line.process == SHELL_LOG and (prefix := _LOG_FILE_PREFIX.match(line.text)):
+        return prefix["level"] in ("WARN", "ERROR")
     return bool(cause.symptoms and search(cause.symptoms, line.text))
 
 

@@ -13,8 +13,9 @@ from cluster.external.servers.matching import search
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
-from scenarios.drill.servers.application import APPLICATION, Application, Load, Request
+from scenarios.drill.servers.application import APPLICATION, Application, Load
 from scenarios.drill.servers.measurements import SHELL_LOG
+from scenarios.drill.servers.traffic import Request
 from scenarios.drill.trainee.log_lines import Level, ObservedLine
 from scenarios.drill.trainee.observations import (
     ATTEMPTS,
@@ -26,6 +27,7 @@ from scenarios.drill.trainee.observations import (
     Outcomes,
     Signal,
 )
+from scenarios.drill.trainee.routes import RouteState
 from scenarios.drill.trainee.signals import SignalMeter
 
 LINES_MAX = 1_000  # per process and batch in the console; the log files have every line
@@ -33,7 +35,7 @@ LINE_CHARS_MAX = 500
 RECENT_S = 5.0  # as many seconds as the console's error rate covers
 _READ_BYTES_MAX = 1 << 20
 _LEVEL_PATTERNS: dict[Level, re.Pattern[str]] = {
-    "ERROR": re.compile(r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|"level":"(error|fatal|panic)"| [EC] \| '),
+    "ERROR": re.compile(r'\b(ERROR|FATAL|PANIC|CRITICAL)\b|"level":"(error|fatal|panic)"| [EC] \| |^[\w.]+Error: '),
     "WARN": re.compile(r'\bWARN(ING)?\b|"level":"warn"| W \| |^[0-9]+:[A-Z] .{24} # '),
 }
 # The console has columns for the time and the level, so it omits them from the lines of PostgreSQL, Redis and etcd.
@@ -54,15 +56,22 @@ class ServerObserver:
 
     Attributes:
         hidden: Matches the log lines to withhold, because they would reveal the injection.
+        mask: Takes a process and a line of its output, and returns the line to keep.
+        measure_routes: Returns the present state of an application's routes.
     """
 
-    def __init__(self, log_dir: Path, on_write_error: Callable[[OSError], None]) -> None:
+    def __init__(
+        self, log_dir: Path, on_write_error: Callable[[OSError], None], request_log: str = APPLICATION
+    ) -> None:
+        self._request_log = request_log
         self._on_write_error = on_write_error
         self._log_dir = log_dir
         self._offsets = Counter[str]()
         self._logged_s: dict[str, float] = {}  # the time of each process's latest line
         self._recent: deque[Request] = deque()  # even those of the previous batch
         self.hidden = ""
+        self.mask: Callable[[str, str], str] = lambda process, line: line
+        self.measure_routes: Callable[[], tuple[RouteState, ...]] = tuple
         self.begin_batch(0.0)
 
     def begin_batch(self, at_s: float) -> None:
@@ -83,10 +92,14 @@ class ServerObserver:
 
     def add_request(self, request: Request) -> None:
         self.requests.append(request)
+        if request.is_missed:  # the charts show only what was really sent
+            return
         self._recent.append(request)
         while self._recent[0].answered_s < request.answered_s - RECENT_S:
             self._recent.popleft()
         self._meter.add_response(round(request.answered_s * NS), 1000 * request.latency_s, is_error=bool(request.error))
+
+    def log_order(self, request: Request) -> None:
         level: Level = "INFO" if request.operation == "write" else "DEBUG"
         outcome = "ok"
         if request.has_failed:
@@ -105,7 +118,7 @@ class ServerObserver:
             self.add_event(APPLICATION, failed.answered_s, "WARN", text, event)
         else:  # in a retry storm, these would crowd all other lines out of the console
             self._save(APPLICATION, [f"{failed.answered_s:.3f} s WARN {text}"])
-            self._event_counts[f"{APPLICATION} {event}"] += 1
+            self.count_event(APPLICATION, event)
 
     def _add_load(self, load: Load, at_s: float) -> None:
         self._loads.append(load)
@@ -117,8 +130,13 @@ class ServerObserver:
         self._save(process, [f"{at_s:.3f} s {level} {text}"])
         self._add_line(process, at_s, level, text, event)
 
+    def count_event(self, process: str, event: str) -> None:
+        """Count an event that gets no line."""
+        self._event_counts[f"{process} {event}"] += 1
+
     def add_output(self, process: str, lines: list[str], at_s: float) -> None:
         lines = [line for line in lines if line.strip() and not (self.hidden and search(self.hidden, line))]
+        lines = [self.mask(process, line) for line in lines]
         self._save(process, lines)
         for line in lines:
             level = next((level for level, pattern in _LEVEL_PATTERNS.items() if pattern.search(line)), None) or "INFO"
@@ -156,7 +174,7 @@ class ServerObserver:
             self._on_write_error(error)
 
     def _add_line(self, process: str, at_s: float, level: Level, text: str, event: str) -> None:
-        self._event_counts[f"{process} {event}"] += 1
+        self.count_event(process, event)
         self._longest_gaps_s[process] = self._gap_s(process, at_s)
         self._logged_s[process] = at_s
         self._line_counts[process] += 1
@@ -173,13 +191,15 @@ class ServerObserver:
         assert view.lab is not None
         processes = []
         for server in view.lab.servers:
+            if self._request_log != APPLICATION and server.is_driver:  # it stands for the customers
+                continue
             node = view.nodes[server.node]
             is_up = node.process != "down"
             gap_s = self._gap_s(server.name, at_s)
             role = next((each.role for each in view.traffic.counts.nodes if each.node == server.node), "")
             silent_s = at_s - self._logged_s[server.name]
             processes.append(ObservedProcess(server.name, is_up, node.pid, node.epoch, gap_s, role, silent_s))
-        names = (APPLICATION, *(process.name for process in processes), *self._line_counts)
+        names = (self._request_log, *(process.name for process in processes), *self._line_counts)
         began_ns = round(self.began_s * NS)
         failed_s = [request.answered_s for request in self.requests if request.has_failed]
         return BatchObservation(
@@ -194,6 +214,7 @@ class ServerObserver:
             impact=len(failed_s),
             counted_s=at_s - self.began_s,
             outcomes=Outcomes(self._measure_errors(), max(failed_s, default=0.0), missing_count),
+            routes=self.measure_routes(),
         )
 
     def _measure_errors(self) -> dict[str, float]:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from graphlib import TopologicalSorter
 from typing import Final
 
 from msgspec.structs import replace
@@ -19,15 +20,16 @@ from cluster.telemetry.servers import ServerInfo
 from cluster.text.columns import align_columns
 from cluster.text.escaping import escape_line
 from scenarios.drill.servers import firewall
-from scenarios.drill.servers.app_command import run_app_command
-from scenarios.drill.servers.application import APPLICATION, Application
+from scenarios.drill.servers.application import APPLICATION
+from scenarios.drill.servers.traffic import ShellCommand
 from scenarios.drill.servers.volumes import Volumes
 from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.queries import HELP
 
+ROUTES: Final = "routes"
 USAGES: Final = {
     "status": ("status [NAME...]", "show the state, role and ports of the servers"),
-    "logs": ("logs NAME [-f] [-n N]", "show the end of a server's log, or of app's"),
+    "logs": ("logs NAME [-f] [-n N]", "show the end of a log; `logs` lists them"),
     "start": ("start NAME...", "start servers; NAME can also be a group, or all"),
     "stop": ("stop NAME...", "shut servers down"),
     "restart": ("restart NAME...", "stop and start servers"),
@@ -39,6 +41,7 @@ USAGES: Final = {
 # A causes file may use these names for commands of its own.
 INFRASTRUCTURE_USAGES: Final = {
     APPLICATION: ("app, app help", "the application's releases, settings and pool"),
+    ROUTES: ("routes", "show the rate, errors and latency of each route"),
     "connect": ("connect NAME [PORT]", "test a TCP connection to a server"),
     "on": ("on NAME COMMAND...", "run a command, such as connect, on a server"),
     "firewall": ("firewall [delete RULE]", "list the rules between the servers, or delete one"),
@@ -63,8 +66,8 @@ _PIPED_PINS_MAX = 2  # longer output has headings or unrelated rows, and an irre
 
 
 def list_infrastructure(file: ServerFile) -> list[str]:
-    """Return the keys of `INFRASTRUCTURE_USAGES` that are of use with these servers."""
-    names = [APPLICATION, "connect", "on"] if file.has_private_networks else [APPLICATION]
+    """Return the keys of `INFRASTRUCTURE_USAGES` that these servers bring."""
+    names = ["connect", "on"] if file.has_private_networks else []
     if any(server.proxied for server in file.servers):
         names.append("firewall")
     if any(server.has_disk_faults for server in file.servers):
@@ -84,14 +87,14 @@ class Operations:
         self,
         lab: LabCommander,
         file: ServerFile,
-        application: Application,
+        commands: Mapping[str, ShellCommand],
         perform_line: Callable[[str], str],
         log_output: Callable[[Sequence[str]], list[LineId]] = lambda lines: [],
     ) -> None:
         assert lab.view.lab is not None
         self._lab = lab
         self._file = file
-        self._application = application
+        self._commands = commands
         self._volumes = Volumes(lab, file)
         self._perform_line = perform_line
         self._log_output = log_output
@@ -102,10 +105,10 @@ class Operations:
     async def execute(self, words: Sequence[str]) -> str:
         """Run an operation and return its output. Raise `UsageError` if it fails."""
         match words:
-            case ["app", *arguments]:
-                return run_app_command(self._application, arguments)
+            case [name, *arguments] if name in self._commands:
+                return self._commands[name](arguments)
             case ["status" | "start" | "stop" | "restart" as verb, name] if self._means_application(name):
-                return run_app_command(self._application, [verb])
+                return self._commands[APPLICATION]([verb])
             case ["fault", *command]:  # only the scripts of a cause have this one
                 return await self._inject(" ".join(command))
             case ["pin-output", *lines]:
@@ -125,6 +128,8 @@ class Operations:
         return "\n".join(self._perform_line(f"pin {line_id}") for line_id in line_ids)
 
     def _means_application(self, name: str) -> bool:
+        if APPLICATION not in self._commands:
+            return False
         return name.lower() == APPLICATION and all(server.group != APPLICATION for server in self._servers)
 
     async def _execute_on_servers(self, words: Sequence[str]) -> str:
@@ -138,7 +143,7 @@ class Operations:
             case ["port", name, *port] if len(port) <= 1:
                 return self._find_port(self._select([name])[0], *port)
             case ["start" | "stop" | "restart" | "crash" | "wipe" as verb, *names] if names:
-                return await self._change(verb, self._select(names))
+                return await self._change(verb, self._spare_customers(self._select(names), names))
         return await self._execute_on_infrastructure(words)
 
     async def _execute_on_infrastructure(self, words: Sequence[str]) -> str:
@@ -190,6 +195,15 @@ class Operations:
             selected += found
         return list(dict.fromkeys(selected))
 
+    def _spare_customers(self, servers: Sequence[ServerInfo], names: Sequence[str]) -> list[ServerInfo]:
+        if ROUTES not in self._commands:  # the drivers are then ordinary programs
+            return list(servers)
+        named = {name.lower() for name in names}
+        for server in servers:
+            if server.is_driver and named & {server.name, server.group}:
+                raise UsageError(f"{server.name} stands for your customers, whom you cannot stop or start")
+        return [server for server in servers if not server.is_driver]
+
     def _state(self, server: ServerInfo) -> str:
         state = self._lab.view.nodes[server.node].process
         return "up" if state == "paused" else state  # a service manager does not notice a hung process
@@ -232,7 +246,8 @@ class Operations:
             await self._submit("crash" if verb == "crash" else "stop", running)
             await self._lab.wait_until(lambda: all(self._state(server) == "down" for server in running), None)
         if verb in ("start", "restart"):
-            await self._start([server for server in servers if self._state(server) == "down"])
+            for wave in self._order_starts([server for server in servers if self._state(server) == "down"]):
+                await self._start(wave)
         return "\n".join(f"{server.name} is {self._state(server)}" for server in servers)
 
     async def _wipe(self, servers: Sequence[ServerInfo]) -> str:
@@ -242,6 +257,18 @@ class Operations:
         if any(server.init for server in self._file.servers if server.node in nodes):
             return f"{reply}; the next start initializes the data again, and deletes any files that you copy in"
         return reply
+
+    def _order_starts(self, servers: Sequence[ServerInfo]) -> list[Sequence[ServerInfo]]:
+        """Start an application's programs after those that they need. The members of a cluster start together."""
+        if ROUTES not in self._commands:
+            return [servers]
+        sorter = TopologicalSorter({program.node: program.depends_on for program in self._file.programs})
+        sorter.prepare()
+        waves: list[Sequence[ServerInfo]] = []
+        while nodes := sorter.get_ready():
+            waves.append([server for server in servers if server.node in nodes])
+            sorter.done(*nodes)
+        return waves
 
     async def _start(self, servers: Sequence[ServerInfo]) -> None:
         if not servers:

@@ -12,7 +12,7 @@ from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.report.lasting_changes import ChangeCount, count_lasting_changes
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.servers.causes_file import read_causes_file
-from scenarios.drill.servers.definition import ServerDrill, find_files, load_server_drill
+from scenarios.drill.servers.definition import NO_SETUP, ServerDrill, Setup, find_files, load_server_drill
 from scenarios.drill.servers.systems import SYSTEMS, normalize_system
 
 _EASIEST_FIRST = ("redis", "postgres", "etcd", "patroni")  # Patroni builds on PostgreSQL and etcd
@@ -76,12 +76,15 @@ def find_untried_system(history: Sequence[SavedDrill]) -> str:
     return ""
 
 
-def load_next_drill(source: str, history: Sequence[SavedDrill], seed: int, family: str = "") -> ServerDrill:
+def load_next_drill(
+    source: str, history: Sequence[SavedDrill], seed: int, family: str = "", setup: Setup = NO_SETUP
+) -> ServerDrill:
     """Load the cause that the trainee most needs to practise, with a new `seed`. `history` is in time order."""
-    drill = load_server_drill(source, seed, family=family, is_new_seed=True)
+    drill = load_server_drill(source, seed, family=family, is_new_seed=True, setup=setup)
     names = [name for name in drill.drawn_causes if name not in drill.unavailable]
     wanted = list_next_causes(names, [past for past in history if past.log.plan.slug == drill.slug])
-    return load_server_drill(source, seed, random.Random(seed).choice(wanted), family=family, is_new_seed=True)
+    cause = random.Random(seed).choice(wanted)
+    return load_server_drill(source, seed, cause, family=family, is_new_seed=True, setup=setup)
 
 
 def list_next_causes(names: Sequence[str], drills: Sequence[SavedDrill]) -> list[str]:

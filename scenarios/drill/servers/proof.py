@@ -30,6 +30,7 @@ BATCH_S = 4.0
 UNREPAIRED_BATCHES = 3
 RECOVERY_BATCHES_MAX = 15
 _LOG_LINES_MAX = 2_000  # of each server; masking them takes time
+_PAGELESS = re.compile(r"cause\.\w+\.inject (failed|caused no)")  # allow(prose): the errors of `ServerDriver`
 _NOT_FOUND = 127  # the exit code of an unknown command
 
 
@@ -54,6 +55,11 @@ async def prove_cause(
         if is_proven and (key == "repair" or getattr(drill.cause, key)):
             is_proven, text = await _run_proof(drill, listener, key, logs)
     return is_proven, text
+
+
+def is_pageless(text: str) -> bool:
+    """Return whether a result of `prove_cause` says that the incident never began."""
+    return bool(_PAGELESS.match(text))
 
 
 async def _run_proof(drill: ServerDrill, listener: Listener, key: str, logs: dict[str, str]) -> tuple[bool | None, str]:
@@ -93,6 +99,7 @@ def _read_logs(logs: dict[str, str], drill: ServerDrill, paths: Sequence[Path]) 
 class _Proof:
     def __init__(self, drill: ServerDrill, listener: Listener, logs: dict[str, str]) -> None:
         self._cause = drill.cause
+        self._request_log = drill.request_log
         self._journal = Journal(listener)
         self._driver = ServerDriver(drill, BATCH_S, self._journal)
         self._driver.names_silent_commands = True
@@ -141,7 +148,7 @@ class _Proof:
 
     def _last_error(self) -> str:
         observation = self._driver.observe()
-        lines = (*observation.search_lines(process=ALERT_LOG), *observation.search_lines(process=APPLICATION))
+        lines = (*observation.search_lines(process=ALERT_LOG), *observation.search_lines(process=self._request_log))
         return next((line.text for line in reversed(lines) if line.level in ("WARN", "ERROR")), "none")
 
     async def _prove_incident(self) -> None:

@@ -70,10 +70,11 @@ class ScriptResult(NamedTuple):
 
 
 @asynccontextmanager
-async def serve_shells(run_dir: Path, seed: int, operations: Operations) -> AsyncIterator[Callable[[], None]]:
+async def serve_shells(run_dir: Path, seed: int | None, operations: Operations) -> AsyncIterator[Callable[[], None]]:
     """Accept shells during the block. Yield a function that ends the open ones, and hides the drill from `find_drill`.
 
-    Each guard holds an idle connection, and ends its shell when that closes.
+    Without a `seed`, the drill is hidden from the start. Each guard holds an idle connection, and ends its shell when
+    that closes.
     """
     writers: set[asyncio.StreamWriter] = set()
 
@@ -100,7 +101,8 @@ async def serve_shells(run_dir: Path, seed: int, operations: Operations) -> Asyn
             writer.close()
 
     server = await asyncio.start_unix_server(respond, run_dir / guard.SOCKET_NAME)
-    (run_dir / _SEED_FILE).write_text(str(seed), encoding="ascii")
+    if seed is not None:
+        (run_dir / _SEED_FILE).write_text(str(seed), encoding="ascii")
     try:
         yield end_shells
     finally:

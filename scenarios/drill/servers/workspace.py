@@ -25,13 +25,13 @@ from cluster.text.escaping import escape_controls
 from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.causes_file import RUNBOOK_FILE, CausesFile, ShellTable
 from scenarios.drill.servers.guard import FOLDER_NAME, SOCKET_NAME
-from scenarios.drill.servers.operations import ACTIONS, INFRASTRUCTURE_USAGES, USAGES
+from scenarios.drill.servers.operations import ACTIONS, INFRASTRUCTURE_USAGES, ROUTES, USAGES
 from scenarios.drill.servers.shells import IMPORT_ROOT
 
 _GREETING = """\
 This is a real shell on your machine, and not a sandbox. Each command is logged
 with its time and exit code, and saved with the result. Type exit to leave."""
-_ACTIONS_HEADING = """As in the console (quote text: update "We're on it"; pin output: COMMAND | pin):"""
+_ACTIONS_HEADING = """As in the console (quote text: update "We're on it"; to pin: COMMAND | pin):"""
 _LOGS_SCRIPT = """\
 names=() options=()
 for word; do
@@ -130,6 +130,7 @@ def create_workspace(
     servers: Sequence[ServerInfo],
     search_path: str,
     infrastructure: Sequence[str] = (),
+    request_log: str = APPLICATION,
 ) -> Path:
     """Create the files, and return their directory. `infrastructure` selects the optional commands in `help`."""
     folder = run_dir / FOLDER_NAME
@@ -145,7 +146,7 @@ def create_workspace(
         "commands": "",
         "events": "",
         "home/.hushlogin": "",
-        **{f"home/logs/{name}.log": "" for name in (APPLICATION, *(server.name for server in servers))},
+        **{f"home/logs/{name}.log": "" for name in (request_log, *(server.name for server in servers))},
         **{f"home/{name}": text for name, text in shell.file.items()},
     }
     for name, text in files.items():
@@ -154,6 +155,10 @@ def create_workspace(
     unused = INFRASTRUCTURE_USAGES.keys() - set(infrastructure)
     installed = {name: "" for name in unused if shutil.which(name, path=search_path)}
     commands = _list_commands(run_dir, replace(shell, programs=installed | shell.programs))
+    if ROUTES in infrastructure:
+        if APPLICATION not in shell.command:  # the built-in one controls only faultline's own application
+            commands.pop(APPLICATION, None)
+        commands.setdefault(ROUTES, f"exec {build_client_command(run_dir, ROUTES)}")
     if "volume" in infrastructure and not explain_unavailable():
         commands = _wrap_disk_tools(run_dir, search_path) | commands
     for name, script in commands.items():

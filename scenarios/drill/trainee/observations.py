@@ -16,6 +16,7 @@ from typing import Literal
 import msgspec
 
 from scenarios.drill.trainee.log_lines import LogEntry, ObservedLine, find_matches, split_search_terms
+from scenarios.drill.trainee.routes import RouteState
 
 NS = 1_000_000_000  # nanoseconds per second
 # The names of the signals that every service with clients has.
@@ -164,6 +165,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
         scale: The batch's time scale; 0 if it is unknown.
         impact: With steady traffic, the batch's customer impact so far.
         counted_s: The period that `counts` covers, if they grow with it; otherwise 0.
+        routes: In a drill on a team's own application, the state of its routes at the end of the period.
     """
 
     began_ns: int = 0
@@ -179,6 +181,7 @@ class BatchObservation(msgspec.Struct, frozen=True, dict=True):
     impact: int = 0
     counted_s: float = 0.0
     outcomes: Outcomes = Outcomes()
+    routes: tuple[RouteState, ...] = ()
 
     def signal(self, name: str) -> Signal | None:
         """Return the signal with this name, if the batch has it."""

@@ -37,7 +37,7 @@ _READERS = {
     *("cat", "less", "more", "head", "tail", "grep", "ls", "cd", "pwd", "wc", "uniq", "cut", "diff", "stat", "du"),
     *("df", "ps", "date", "echo", "sleep", "clear", "man", "help", "status", "logs", "primary", "port", "connect"),
     *("paste", "tr", "which", "whoami", "true", "for", "printf", "jq", "column", "cmp", "file", "pgrep", "top"),
-    *("test", "[", "seq", "revision", "pg_isready"),
+    *("test", "[", "seq", "revision", "pg_isready", "routes"),
     # The console's commands, which change no server.
     *("ack", "severity", "update", "answer", "pin", "unpin", "diagnose", "detail", "note", "hint", "resolve"),
 }
@@ -52,6 +52,7 @@ _ARGUMENTS = {
         r"(status|settings|config|releases|get|help|--help)( .*)?|",
         r"(set|reset|rollback|deploy|\w*start|stop)\b.*",
     ),
+    "env": (r"", r"(?!)"),
     "firewall": (r"(list)?", r"delete .*"),
     "volume": (r"(list)?", r"(grow|replace) .*"),
     "on": (r"\S+ connect( .*)?", r"(?!)"),

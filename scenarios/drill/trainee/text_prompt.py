@@ -16,6 +16,7 @@ from scenarios.drill.trainee import queries
 from scenarios.drill.trainee.actions import Verb, parse_action, require_available
 from scenarios.drill.trainee.log_archive import archive_logs
 from scenarios.drill.trainee.overview import SEVERITIES, describe_service
+from scenarios.drill.trainee.routes import format_routes
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 from scenarios.spec.model import IncidentSpec
@@ -46,7 +47,7 @@ class TextPrompt:
             "?": lambda rest: queries.format_help(spec),
             "service": lambda rest: self._query_service(),
             "alerts": lambda rest: self._query_alerts(),
-            "metrics": lambda rest: queries.format_metrics(observed_batches(session), rest),
+            "metrics": self._query_metrics,
             "ps": lambda rest: [
                 f"  {session.progress}",
                 *queries.format_processes(self._last_completed_batch().observation),
@@ -103,6 +104,13 @@ class TextPrompt:
     def _query_service(self) -> list[str]:
         observations = (batch.observation for batch in observed_batches(self._session))
         return queries.format_service(describe_service(self._spec.drill.service, observations), self._spec.report.goal)
+
+    def _query_metrics(self, phrase: str) -> list[str]:
+        batches = observed_batches(self._session)
+        lines = queries.format_metrics(batches, phrase)
+        if phrase or not batches or not batches[-1].observation.routes:
+            return lines
+        return [*(f"  {line}" for line in format_routes(batches[-1].observation.routes)), "", *lines]
 
     def _query_alerts(self) -> list[str]:
         session = self._session

@@ -10,11 +10,9 @@ import time
 from typing import TYPE_CHECKING
 
 from cluster.core.errors import FaultlineError, UsageError
-from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
-    from scenarios.drill.servers.definition import ServerDrill
     from scenarios.spec.model import IncidentSpec
 
 DEFAULT_LEVEL = 2
@@ -79,19 +77,6 @@ def is_newcomer() -> bool:
     return not any(drill.ended for drill in history)
 
 
-def choose_next_system() -> str | None:
-    """Announce and return the system of the next drill on real servers, or return None once the incidents are next."""
-    from scenarios.drill.report.history import load_all
-    from scenarios.drill.servers.progress import find_untried_system
-
-    history, _ = load_all(drills_home())
-    system = find_untried_system(history)
-    if not system:
-        return None
-    print_progress(f"your next drill is on a real {system}; for an incident, add --random")
-    return system
-
-
 def find_missing_backend(spec: IncidentSpec) -> str:
     """Return what to install before the incident can run, or ""."""
     from cluster.backends.redis.embedded import find_server_program
@@ -110,34 +95,16 @@ def find_missing_backend(spec: IncidentSpec) -> str:
 
 
 def is_server_system(slug: str) -> bool:
-    """Return whether SLUG names a server drill or a causes file. The user's incident of that name comes first."""
+    """Return whether SLUG names a server drill or one of its files. The user's incident of that name comes first."""
     from cluster.commands.normalization import match_name
     from scenarios.catalog import builtin_summaries, scan_packs
-    from scenarios.drill.servers.systems import CAUSES_SUFFIX, SYSTEMS, normalize_system
+    from scenarios.drill.servers.systems import SYSTEMS, normalize_system
     from scenarios.packs.discovery import SPEC_FILE
 
-    if slug.endswith(CAUSES_SUFFIX):
+    if slug.endswith(".toml") and os.path.basename(slug) != SPEC_FILE:
         return True
     if normalize_system(slug) not in SYSTEMS or os.path.exists(os.path.join(slug, SPEC_FILE)):
         return False
     return not match_name(
         slug, [row.slug for row in (*builtin_summaries(), *(pack.row for pack in scan_packs().entries))]
     )
-
-
-def choose_server_drill(
-    source: str, seed: int | None, effective_seed: int, cause: str, family: str = "", *, has_script: bool
-) -> ServerDrill:
-    """Load the drill of `--servers`. The other arguments are those of `choose_incident`."""
-    from scenarios.drill.report.history import load_all
-    from scenarios.drill.servers.definition import load_server_drill
-    from scenarios.drill.servers.progress import load_next_drill
-    from scenarios.spec.causes import RANDOM_CAUSE
-
-    if seed is not None or cause.lower() not in ("", RANDOM_CAUSE):
-        is_new_seed = seed is None and not has_script  # newer causes could make a script's phrases ambiguous
-        return load_server_drill(
-            source, effective_seed, cause, family=family, is_scripted=has_script, is_new_seed=is_new_seed
-        )
-    history = [] if cause else load_all(drills_home())[0]
-    return load_next_drill(source, history, effective_seed, family)

@@ -29,13 +29,12 @@ from tui.cli.completers import THEME_OPTION, complete, list_causes, list_inciden
 from tui.cli.drill.choice import (
     DEFAULT_LEVEL,
     choose_incident,
-    choose_next_system,
-    choose_server_drill,
     is_newcomer,
     is_server_system,
 )
 from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
+from tui.cli.drill.server_choice import choose_next_system, choose_server_drill, save_causes
 from tui.cli.drill.text_mode import run_text_drill
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 from tui.cli.incident.options import (
@@ -75,11 +74,15 @@ _CAUSE_HELP = (
     "--seed, the original cause]"
 )
 _SERVERS_HELP = (
-    "Repair real servers from a real shell: postgres, redis, etcd, patroni, or your own NAME.causes.toml. "
+    "Repair real servers from a real shell: postgres, redis, etcd, patroni, or your own NAME.toml. "
     "The cause is random, or follows from --seed. In a script, `shell COMMAND` runs a command."
+)
+_SAVE_CAUSES_HELP = (
+    "Instead of running a drill on your application, save its generated outages as NAME.causes.toml, to edit and keep."
 )
 # The parameters that do not apply to a server drill.
 _NOT_WITH_SERVERS = ("any_incident", "lab", "role", "rules", "backends", "runs")
+_WITH_SAVE_CAUSES = ("saves_causes", "slug", "servers", "param", "seed")
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
     "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
@@ -104,6 +107,7 @@ _RESPONDERS_HELP = (
 )
 _OPTION_GROUPS = {
     "Choosing a drill": "--level --servers --lab --family --random --cause --seed",
+    "Your own application": "--param --save-causes",
     "Responding": "--lines --shell --script",
     "Results": "--name --out --json --rules --runs",
     "Teams": f"--join {SHARE_FLAGS} --responders",
@@ -167,6 +171,8 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
 @click.option("--pace", type=click.Choice(("responsive", "fixed")), help=_PACE_HELP)
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
 @click.option("--servers", metavar="SYSTEM|FILE", shell_complete=complete(list_systems, files=True), help=_SERVERS_HELP)
+@click.option("--param", multiple=True, metavar="NAME=VALUE", help="Set a parameter of the server file. Repeatable.")
+@click.option("--save-causes", "saves_causes", is_flag=True, help=_SAVE_CAUSES_HELP)
 @click.option("--shell", is_flag=True, help="Open a shell in the --servers drill that runs in another terminal.")
 @click.option(
     "--join",
@@ -204,6 +210,8 @@ def command(
     pace: str | None,
     lab: bool,
     servers: str | None,
+    param: tuple[str, ...],
+    saves_causes: bool,
     shell: bool,
     role: JoinRole | None,
     lines: bool,
@@ -224,7 +232,8 @@ def command(
     """Practice on-call response to an incident and get a score.
 
     After you are paged, you investigate, mitigate and resolve the incident. SLUG is an incident's name or number, or
-    the path of its directory. To repair real servers, give postgres, redis, etcd or patroni instead.
+    the path of its directory. To repair real servers, give postgres, redis, etcd or patroni instead. To repair your
+    own application, give the TOML file that `faultline app` runs: its outages are generated.
 
     Without SLUG, your first drill is a --lab drill, on the cluster from the tour. Next come the real servers that this
     machine can run, one drill each. After that, you get an incident that is new to you or due for practice, and its
@@ -236,8 +245,8 @@ def command(
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
-    if shell:
-        return _open_shell(seed)
+    if shell or saves_causes:
+        return _open_shell(seed) if shell else _save_causes(slug, servers, choose_seed(seed), param)
     slug, servers = _select_servers(slug, servers)
     blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
     _check_rules(rules, role)
@@ -283,7 +292,9 @@ def command(
     seed = choose_seed(seed)
     server_drill = None
     if servers is not None:
-        server_drill = choose_server_drill(servers, requested_seed, seed, cause, family, has_script=bool(script))
+        server_drill = choose_server_drill(
+            servers, requested_seed, seed, cause, family, has_script=bool(script), params=param
+        )
         spec = build_spec(server_drill)
         blind = cause in ("", "random", server_drill.code) or share is not None
     else:
@@ -344,6 +355,8 @@ def _select_servers(slug: str, servers: str | None) -> tuple[str, str | None]:
     elif is_server_system(slug):
         servers, slug = slug, ""
         _reject_parameters(f"a drill on {servers}", lambda parameter: parameter in _NOT_WITH_SERVERS)
+    else:
+        _reject_parameters("a drill without a server file", lambda parameter: parameter in ("param", "saves_causes"))
     return slug, servers
 
 
@@ -354,6 +367,14 @@ def _reject_parameters(option: str, conflicts: Callable[[str], bool]) -> None:
         name = parameter.name or ""
         if conflicts(name) and context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE:
             raise UsageError(f"{option} cannot be combined with {'SLUG' if name == 'slug' else parameter.opts[0]}")
+
+
+def _save_causes(slug: str, servers: str | None, seed: int, params: tuple[str, ...]) -> int:
+    _, source = _select_servers(slug, servers)
+    assert source is not None
+    _reject_parameters("--save-causes", lambda parameter: parameter not in _WITH_SAVE_CAUSES)
+    save_causes(source, seed, params)
+    return GOOD
 
 
 def _open_shell(seed: int | None) -> int:

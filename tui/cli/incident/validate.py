@@ -25,25 +25,29 @@ _GLYPHS = {True: "✓", False: "✗", None: "?"}
 @click.option("--cause", default="", metavar="NAME", help="With FILE, run only this cause, and print its events.")
 @click.option("--seed", type=click.IntRange(0, 2**32 - 1), help="With FILE, the seed for [vary].  [default: 0]")
 @click.option("--wrong-repairs", is_flag=True, help="With FILE, prove instead that each wrong repair fails.")
+@click.option("--param", multiple=True, metavar="NAME=VALUE", help="With FILE, set a parameter of the server file.")
 @JSON_OPTION
-def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, as_json: bool) -> int:
+def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, param: tuple[str, ...], as_json: bool) -> int:
     """Check the spec and modules of the incident in DIR, and report all errors.
 
     DIR can also be a directory of incidents, or the name of a configured incident. This command imports the incident's
     Python modules.
 
-    FILE is a server drill's NAME.causes.toml. Each cause runs on real servers, for about a minute per repair, to prove
-    that it pages, and that each repair leaves a healthy cluster. A cause that this machine cannot run is skipped.
+    FILE is a server drill's NAME.causes.toml, or your application's file, whose causes are then generated. Each cause
+    runs on real servers, for about a minute per repair, to prove that it pages, and that each repair leaves a healthy
+    cluster. A cause that this machine cannot run is skipped, and so is a generated one that does not page.
 
     Exit codes: 0 valid, 2 invalid, 3 no result because the host was overloaded, 4 a program is missing, or the
     requested cause cannot run here.
     """
+    from scenarios.packs.discovery import SPEC_FILE
     from scenarios.validation import validate_incidents
 
-    if path.endswith(".causes.toml") or os.path.isfile(f"{path.removesuffix('.toml')}.causes.toml"):
-        return _prove_causes(path, cause, seed or 0, wrong_repairs=wrong_repairs, as_json=as_json)
-    if cause or wrong_repairs or seed is not None:
-        raise UsageError("--cause, --seed and --wrong-repairs apply only to a server drill's NAME.causes.toml")
+    is_server_file = path.endswith(".toml") and os.path.basename(path) != SPEC_FILE
+    if is_server_file or os.path.isfile(f"{path.removesuffix('.toml')}.causes.toml"):
+        return _prove_causes(path, cause, seed or 0, param, wrong_repairs=wrong_repairs, as_json=as_json)
+    if cause or wrong_repairs or seed is not None or param:
+        raise UsageError("--cause, --seed, --param and --wrong-repairs apply only to a server drill's file")
     results = validate_incidents(_find_directories(path))
     errors = [error for result in results for error in result.errors]
     incidents = [{"path": result.path, "slug": result.slug, "valid": not result.errors} for result in results]
@@ -55,20 +59,23 @@ def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, as_jso
     return USAGE if errors else GOOD
 
 
-def _prove_causes(path: str, cause: str, seed: int, *, wrong_repairs: bool, as_json: bool) -> int:
+def _prove_causes(
+    path: str, cause: str, seed: int, params: tuple[str, ...], *, wrong_repairs: bool, as_json: bool
+) -> int:
     import asyncio
 
     from cluster.text.plaintext import mask_controls
-    from scenarios.drill.servers.definition import load_server_drill
-    from scenarios.drill.servers.proof import prove_cause
+    from scenarios.drill.servers.definition import has_causes_file, load_server_drill
+    from scenarios.drill.servers.proof import is_pageless, prove_cause
+    from tui.cli.drill.server_choice import prepare_servers
 
     causes = []
     verdicts: list[bool | None] = []
     lines = []
-    first = load_server_drill(path, seed, cause)
+    first = prepare_servers(path, params, lambda setup: load_server_drill(path, seed, cause, setup=setup), tries=False)
     skipped = {} if cause else {name: why for name, why in first.unavailable.items() if name in first.drawn_causes}
     for name in [cause] if cause else [name for name in first.drawn_causes if name not in skipped]:
-        drill = load_server_drill(path, seed, name)
+        drill = load_server_drill(path, seed, name, setup=first.setup)
         is_valid: bool | None = True
         text = "it has no wrong_repair"
         logs: dict[str, str] = {}
@@ -76,6 +83,9 @@ def _prove_causes(path: str, cause: str, seed: int, *, wrong_repairs: bool, as_j
             print_progress(f"running {drill.cause_name}")
             listener = print_progress if cause else lambda text: None
             is_valid, text = asyncio.run(prove_cause(drill, listener, uses_wrong_repair=wrong_repairs, logs=logs))
+        if is_pageless(text) and not (cause or has_causes_file(path)):  # a drill would draw another
+            skipped[name] = text
+            continue
         is_conclusive = is_valid is not None
         causes.append({"name": drill.cause_name, "valid": bool(is_valid), "conclusive": is_conclusive, "result": text})
         verdicts.append(is_valid)
@@ -85,6 +95,7 @@ def _prove_causes(path: str, cause: str, seed: int, *, wrong_repairs: bool, as_j
             causes[-1]["logs"] = folder = _save_logs(logs)
             lines.append(f"  server logs: {folder}")
     lines += [f"- {name}: skipped, because it cannot run here: {reason}" for name, reason in skipped.items()]
+    verdicts = verdicts or [False]  # with every cause skipped, there is no drill
     result = {"valid": all(verdicts), "causes": causes, "skipped": skipped}
     print_result(result, lambda: wrap_report("\n".join(lines)), as_json=as_json)
     if False in verdicts:

@@ -105,7 +105,7 @@ def _describe_process(
             yield Label(("no output",), "warn")
         elif gap_s is not None and gap_s > max(UNUSUAL_GAP_MIN_S, UNUSUAL_GAP_FACTOR * usual_gap_s):
             seconds = f"{gap_s:.1f}" if gap_s < 10 else f"{gap_s:.0f}"
-            yield Label((f"silent {seconds} s", f"silent {gap_s:.0f}s"), "warn")
+            yield Label((f"silent {seconds} s", f"silent {gap_s:.0f}s", "silent"), "warn")
 
 
 def _describe_lines(lines: Sequence[ObservedLine]) -> Iterator[Label]:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from itertools import accumulate, pairwise
 from typing import NamedTuple
 
-from tui.modes.drill.panes import alerts, changes, metrics, processes
+from tui.modes.drill.panes import alerts, changes, metrics, processes, routes
 from tui.modes.drill.state import CONSOLE_PANES, DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import UiState
@@ -18,6 +18,7 @@ from tui.state import UiState
 DIALOG_PANE = "console_dialog"
 BORDER_CELLS = 2
 TWO_COLUMNS_WIDTH_MIN = 110  # from this width, CHANGES is beside the charts
+ROUTES_TWO_COLUMNS_WIDTH_MIN = 160  # the table of routes needs about 95 columns for an error
 SIDE_PANE_WIDTH_MIN = 140  # a narrower screen needs its whole width for the log
 DIALOG_HEIGHT = 17  # enough for every dialog of most drills
 _MAIN_WEIGHT, _SIDE_WEIGHT = 3, 2
@@ -49,7 +50,7 @@ Band = tuple[PaneBox, ...]
 def arrange_console(view: DrillView, ui: UiState, width: int, height: int, side_pane: str = "pins") -> list[Band]:
     """Return the bands from top to bottom. A wide screen has `side_pane` beside the log."""
     focused = CONSOLE_PANES[(ui.pane - 1) % len(CONSOLE_PANES)]
-    has_columns = width >= TWO_COLUMNS_WIDTH_MIN
+    has_columns = width >= (ROUTES_TWO_COLUMNS_WIDTH_MIN if view.routes else TWO_COLUMNS_WIDTH_MIN)
     if ui.mode_state(DrillState).dialog:
         log_height = spare if (spare := height - 1 - DIALOG_HEIGHT) > 1 else 0  # a heading alone is of no use
         heights = {"alerts": 1, DIALOG_PANE: height - 1 - log_height, "log": log_height}
@@ -72,9 +73,10 @@ def _share_rows(view: DrillView, focused: str, width: int, height: int, *, has_c
     charts = metrics.count_charts(view)
     lanes = processes.count_lanes(view)
     cards = processes.CARD_HEIGHT
+    table = routes.count_rows(view)  # it is above the charts, and comes before them
     focus_rows = {
         "processes": cards + lanes,
-        "batch_metrics": min(2 + charts + metrics.EVENT_ROWS, height - 6),
+        "batch_metrics": min(table + 2 + charts + metrics.EVENT_ROWS, height - 6),
         "changes": min(change_rows, height - 6),
         "log": min(height // 2 + 2, height - 6),
     }
@@ -86,7 +88,7 @@ def _share_rows(view: DrillView, focused: str, width: int, height: int, *, has_c
         ("batch_metrics", 3),
         ("log", 2),
         ("changes", min(change_rows, 2)),
-        ("batch_metrics", 4),
+        ("batch_metrics", max(4, min(table, height // 2))),
         ("log", 3),
         ("processes", cards),
         ("processes", 2),  # for the chips, if there is no room for cards
@@ -95,18 +97,18 @@ def _share_rows(view: DrillView, focused: str, width: int, height: int, *, has_c
         ("changes", min(change_rows, 4)),
         ("log", 4),
         ("alerts", min(alert_rows, message_rows + 1)),
-        ("batch_metrics", min(2 + charts, 5)),
+        ("batch_metrics", table + min(2 + charts, 5)),
         ("log", 6),
         ("processes", cards + lanes),
         ("alerts", min(alert_rows, message_rows + 2)),
-        ("batch_metrics", 2 + charts),
+        ("batch_metrics", table + 2 + charts),
         ("changes", min(change_rows, 9)),
         ("log", 9),
-        ("batch_metrics", 2 + 2 * charts),
+        ("batch_metrics", table + 2 + 2 * charts),
         ("alerts", alert_rows),
         ("log", 13),
         ("processes", (processes.CARD_HEIGHT_MAX if has_columns else cards) + lanes),
-        ("batch_metrics", 2 + 2 * charts + metrics.EVENT_ROWS),
+        ("batch_metrics", table + 2 + 2 * charts + metrics.EVENT_ROWS),
     )
     heights = dict.fromkeys(CONSOLE_PANES, 0)
     for pane, rows in needs:

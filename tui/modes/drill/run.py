@@ -51,6 +51,7 @@ from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.servers.definition import ServerDrill, build_spec
+from scenarios.drill.servers.own.preparation import prepare_drill
 from scenarios.drill.servers.progress import load_next_drill
 from scenarios.drill.trainee.actions import LineId, Verb, parse_action
 from scenarios.drill.trainee.completion import complete_line, explain_line
@@ -201,16 +202,10 @@ class DrillRun:
     async def run(self) -> None:
         """Run a drill through to its debrief. Each further call repeats the incident with a new seed."""
         if self._task is not None:
-            seed = choose_seed(None)
-            if (servers := self._options.servers) is not None:
-                history, _ = load_all(self._options.history_dir)
-                servers = load_next_drill(servers.source, history, seed, servers.family)
-                spec = build_spec(servers)
-            else:
-                spec = load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if self._plan.cause else "")
-            self._options = replace(self._options, seed=seed, spec=spec, servers=servers, blind=False, checkpoint=None)
-            self._plan = self._new_plan()
-            self._failure = ""
+            self._failure = await self._choose_next_drill()
+            if self._failure:
+                self._show(replace(NO_DRILL, failure=self._failure))
+                return
         self._task = asyncio.current_task()
         self._ended.clear()
         self._session = self._new_session()
@@ -249,6 +244,34 @@ class DrillRun:
                 self._failure = self._failure or "interrupted"
             self._ended.set()
             self.update_view()
+
+    async def _choose_next_drill(self) -> str:
+        """Replace the options and the plan. Return why that has failed, or ""."""
+        seed = choose_seed(None)
+        failure = ""
+        try:
+            if (servers := self._options.servers) is not None:
+                servers = await self._load_next_servers(servers, seed)
+                spec = build_spec(servers)
+            else:
+                spec = load_drill_spec(self._options.spec.slug, seed, RANDOM_CAUSE if self._plan.cause else "")
+            self._options = replace(self._options, seed=seed, spec=spec, servers=servers, blind=False, checkpoint=None)
+            self._plan = self._new_plan()
+        except* FaultlineError as errors:
+            failure = str(innermost_error(errors))
+        return failure
+
+    async def _load_next_servers(self, last: ServerDrill, seed: int) -> ServerDrill:
+        history, _ = load_all(self._options.history_dir)
+        load = partial(load_next_drill, last.source, history, seed, last.family)
+        if last.baseline is None:
+            return load(last.setup)
+        self._show(replace(NO_DRILL, has_shell=True))  # trying a cause takes several seconds
+        return await prepare_drill(last.source, last.setup, load, lambda text: None)
+
+    def _show(self, view: DrillView) -> None:
+        self.view = view
+        self.on_change(view)
 
     def _build_debrief(self, drill: SavedDrill) -> Debrief:
         slug = self._options.spec.slug

@@ -14,6 +14,7 @@ from scenarios.drill.trainee.countdown import Wait
 from scenarios.drill.trainee.log_groups import LogGroup
 from scenarios.drill.trainee.log_lines import LogEntry
 from scenarios.drill.trainee.observations import NS, AlertState, BatchObservation, Change, Outcomes
+from scenarios.drill.trainee.routes import RouteState
 from scenarios.drill.trainee.search import SearchResult
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch
 from scenarios.spec.drill import ServiceOverview
@@ -199,6 +200,11 @@ class DrillView(ModeView, frozen=True):
     def outcomes(self) -> Outcomes:
         """The present results of a server drill's requests."""
         return self.batches[-1].observation.outcomes if self.batches else Outcomes()
+
+    @property
+    def routes(self) -> tuple[RouteState, ...]:
+        """The present state of the routes of a team's own application."""
+        return self.batches[-1].observation.routes if self.batches else ()
 
     @property
     def is_measuring_impact(self) -> bool:

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from math import inf
 
-from cluster.text.phrases import format_count
+from cluster.text.phrases import format_count, join_words
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.server_outcome import (
     AddedOutage,
+    ApplicationFinding,
+    ApplicationOutcome,
     DataLoss,
     FailoverResult,
     Inspection,
@@ -96,12 +98,41 @@ def list_final_findings(log: DrillLog) -> Iterator[tuple[str, str]]:
         yield "alert", peak
     for outage in _list_notable_outages(log.servers):
         yield "outage", _describe_added_outage(outage)
-    yield "data", describe_data(log)
+    if log.servers.application is None:
+        yield "data", describe_data(log)
     yield "cause", describe_cause(log.servers)
     for leftover in log.servers.leftovers or ():
         if leftover.is_charged:
             yield "needless", leftover.text
     yield from _list_inspection_findings(log.servers)
+    if log.servers.application is not None:
+        yield from _list_application_findings(log.servers.application)
+
+
+def describe_finding(finding: ApplicationFinding) -> str:
+    return f"{finding.check} failed after the outage: {finding.evidence}"
+
+
+def describe_checks(outcome: ApplicationOutcome) -> str:
+    """Say which of the application's checks passed, and which have no result. Return "" if all of them failed."""
+    if outcome.skipped_reason:
+        return f"the application's checks did not run, because {outcome.skipped_reason}"
+    parts = []
+    if outcome.passed:
+        parts.append(f"{format_count(len(outcome.passed), 'check')} of the application passed")
+    if outcome.unchecked:
+        parts.append(f"{join_words(outcome.unchecked)} had no result in time")
+    return "; ".join(parts)
+
+
+def _list_application_findings(outcome: ApplicationOutcome) -> Iterator[tuple[str, str]]:
+    for finding in outcome.findings:
+        yield "app check", f"{describe_finding(finding)}. That costs no points."
+        for index, line in enumerate(finding.story):
+            yield "" if index else "its story", line
+        yield from (("caveat", doubt) for doubt in finding.doubts)
+    if checks := describe_checks(outcome):
+        yield "app check", checks
 
 
 def describe_alert_peak(outcome: ServerOutcome) -> str:
@@ -112,6 +143,10 @@ def _list_inspection_findings(outcome: ServerOutcome) -> Iterator[tuple[str, str
     inspection = outcome.inspection or Inspection()
     for damage in inspection.damage:
         yield "damage", f"{damage.problem}: {damage.evidence}"
+    if outcome.application is not None:  # it has no failover test, and seldom a health check
+        if inspection.checks and not inspection.damage:
+            yield "health", f"{format_count(len(inspection.checks), 'check')} passed"
+        return
     if not inspection.damage:
         yield (
             "health",

@@ -8,7 +8,7 @@ from itertools import zip_longest
 from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.server_outcome import ServerOutcome
+from scenarios.drill.engine.server_outcome import ApplicationOutcome, ServerOutcome
 from scenarios.drill.engine.setting_change import setting_name
 from scenarios.drill.report.debrief import repairs
 from scenarios.drill.report.debrief.advice import choose_advice, list_questions
@@ -137,11 +137,20 @@ def _list_server_findings(log: DrillLog, outcome: ServerOutcome) -> Iterator[Sta
     elif outcome.is_cause_gone is False:
         yield Statement(outcome.cause_finding or "the cause is still present", "bad")
     yield from (Statement(each.text, "bad") for each in outcome.leftovers or () if each.is_charged)
+    if outcome.application is not None:
+        yield from _list_application_findings(outcome.application)
     if trial is not None and trial.verdict == "passed":
         yield Statement(f"trial: {repairs.describe_trial(trial)}", "good")
     yield from (Statement(text, "warn") for text in outcome.comparison_caveats)
     if outcome.leftovers == () and outcome.has_listings and not outcome.comparison_caveats:
         yield Statement("no needless change was found", "good")
+
+
+def _list_application_findings(outcome: ApplicationOutcome) -> Iterator[Statement]:
+    for finding in outcome.findings:
+        yield Statement(f"your application, not scored: {repairs.describe_finding(finding)}", "warn")
+    if checks := repairs.describe_checks(outcome):
+        yield Statement(checks, "text" if outcome.skipped_reason or outcome.unchecked else "good")
 
 
 def _list_left_settings(saved: SavedDrill) -> Iterator[Statement]:

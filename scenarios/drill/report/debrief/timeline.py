@@ -75,6 +75,8 @@ def format_repeat_command(log: DrillLog) -> str:
     words += ["--cause", servers.cause_code, "--level", str(log.plan.level)]
     if servers.family:
         words += ["--family", servers.family]
+    for name, value in servers.params.items():
+        words += ["--param", f"{name}={value}"]
     return shlex.join(words)
 
 

@@ -257,6 +257,9 @@ def _items_for_servers(facts: IncidentFacts, outcome: ServerOutcome) -> Iterator
     for leftover in outcome.leftovers or ():
         if leftover.is_charged:
             yield PostmortemItem("remediate", as_sentence(f"Undo a needless change: {leftover.text}"))
+    for finding in outcome.application.findings if outcome.application else ():
+        text = f"Find out why the application fails {finding.check} after an outage: {finding.evidence}"
+        yield PostmortemItem("remediate", as_sentence(text))
     inspection = outcome.inspection or Inspection()
     for damage in inspection.damage:
         yield PostmortemItem("remediate", as_sentence(f"Repair the damage: {damage.problem}"))

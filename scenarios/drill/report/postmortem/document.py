@@ -158,7 +158,7 @@ def _summary_section(facts: IncidentFacts) -> Iterator[str]:
         cause = as_sentence(f"Root cause: {facts.log.plan.root_cause}")
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
     if facts.log.servers is not None:
-        findings = [f"{capitalize(label)}: {text}" for label, text in list_final_findings(facts.log)]
+        findings = [f"{capitalize(label)}: {text}" if label else text for label, text in list_final_findings(facts.log)]
         if facts.lasting_changes is not None and facts.lasting_changes.needs_review:
             findings.append(f"To review: {facts.lasting_changes.note}; see “Left changed”")
         yield _format_bullets(map(escape_markdown, findings))

@@ -29,6 +29,8 @@ _OUTPUT_BYTES_MAX = 4 * 1024 * 1024
 _CHANGES_MAX = 200  # a rebuilt cluster differs in dozens
 _NOT_RUN = Listing({}, "it did not run")
 
+RoutineTest = Callable[[str, bool], bool]  # see `Traffic.is_routine_change`
+
 
 class Report(NamedTuple):
     """The texts of the changes and of the reverted changes, and what the comparison could not establish."""
@@ -109,12 +111,19 @@ class StateRecorder:
         """Let `record_injection` finish before a command, which can follow the page at once."""
         await self._is_idle.wait()
 
-    async def compare(self) -> Report:
+    async def compare(self, is_routine: RoutineTest = lambda name, has_moved: False) -> Report:
         runs = {
             name: (self._before[name], self._injected.get(name, _NOT_RUN), after)
             for name, after in (await self._list_all()).items()
         }
-        differences = fold_parts([each for name, listings in runs.items() for each in compare(name, *listings)])
+        found = []
+        for name, (before, injected, after) in runs.items():
+            for difference in compare(name, before, injected, after):
+                first = before.items.get(difference.name)
+                has_moved = None not in (first, difference.old) and first != difference.old
+                if not is_routine(difference.name, has_moved):
+                    found.append(difference)
+        differences = fold_parts(found)
         wording = Wording(self._passwords, runs.get(FILES_LISTING, ()))
         texts = list(_describe(differences, wording))
         changes = [text for each, text in texts if not each.is_reverted]

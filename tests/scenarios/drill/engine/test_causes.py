@@ -189,7 +189,9 @@ def test_only_a_first_drill_is_limited_to_small_incidents(monkeypatch):
     seed = find_seed("gossip-storm", SPECS, 1)
     assert all(is_small(choose(effective_seed=seed + offset)) for offset in range(8))
     assert choose(seed=seed).slug == choose(effective_seed=seed, any_incident=True).slug == "gossip-storm"
-    history.append(mock.Mock(is_own_practice=True))
+    history.append(mock.Mock(is_own_practice=True))  # on real servers
+    assert is_small(choose(effective_seed=seed))
+    history[0].log.servers = None
     assert choose(effective_seed=seed).slug == "gossip-storm"
 
 

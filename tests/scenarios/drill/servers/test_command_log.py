@@ -90,7 +90,8 @@ def test_psql_without_a_query_log_has_undated_input(tmp_path):
 @pytest.mark.parametrize("system", ["postgres", "redis", "etcd", "patroni"])
 def test_help_and_prompt_fit_a_small_terminal(tmp_path, system):
     table = read_causes_file(str(ROOT / f"cluster/examples/{system}-drill.causes.toml"), 1).shell
-    lines = (create_workspace(tmp_path, table, [], "", list(INFRASTRUCTURE_USAGES)) / "help").read_text().splitlines()
+    commands = [name for name in INFRASTRUCTURE_USAGES if name != "routes"]  # that one takes the place of `app`
+    lines = (create_workspace(tmp_path, table, [], "", commands) / "help").read_text().splitlines()
     assert len(lines) < 24
     assert max(map(len, lines)) <= 80
 

@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.server_outcome import DataLoss, Outage, TrialResult
-from scenarios.drill.servers import driver, inspection
+from scenarios.drill.servers import driver, inspection, order_traffic
 from scenarios.drill.servers.application import Request
 from scenarios.drill.servers.causes_file import HealthCheck, Trial, read_causes_file
 from scenarios.drill.servers.observer import ServerObserver
@@ -39,14 +39,20 @@ class ScriptedDriver(driver.ServerDriver):
             cause=cause,
             servers=no_servers,
             list_passwords=tuple,
+            baseline=None,
+            request_log="app",
+            serving=(),
+            setup=SimpleNamespace(params={}),
         )
-        super().__init__(drill, BATCH_S, Journal(print))
+        journal = Journal(print)
+        journal.now_s = lambda: self.now_s
+        super().__init__(drill, BATCH_S, journal)
         self.now_s = self.check_exit_code = 0
-        self._journal.now_s = lambda: self.now_s
+        self._ledger = self._traffic._ledger
         self._lab = SimpleNamespace(view=SimpleNamespace(lab=no_servers, nodes={}))
         self._operations = SimpleNamespace(stopped=set())
         self._observer = ServerObserver(folder, pytest.fail)
-        self._application = SimpleNamespace(audit=audit or self._audit, is_up=True, find_risk=lambda: "")
+        self._traffic._application = SimpleNamespace(audit=audit or self._audit, is_up=True, find_risk=lambda: "")
         self._find_leftovers = AsyncMock(return_value=())
         self._tasks = asyncio.get_running_loop()
         for order in (1, 2, 3):
@@ -218,7 +224,7 @@ async def test_batch_that_fails_only_through_a_stall_of_the_host_is_not_scored(
 
 
 async def test_final_audit_ends_when_it_makes_no_progress(tmp_path, monkeypatch):
-    monkeypatch.setattr(driver, "AUDIT_PATIENCE_S", 0)
+    monkeypatch.setattr(order_traffic, "AUDIT_PATIENCE_S", 0)
     drill = ScriptedDriver(tmp_path, audit=asyncio.Event().wait)
     await drill.run_until(10)
     await drill.conclude()

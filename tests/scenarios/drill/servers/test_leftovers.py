@@ -71,3 +71,14 @@ def test_moved_primary_is_charged_only_if_the_trainee_moved_it_without_need(find
     found = find([], relevant, "n2", ["n1"], was_disturbed=was_disturbed)
     assert found.pop("db1 is still stopped") is False
     assert list(found.values()) == [is_charged]
+
+
+def test_program_of_an_application_that_died_by_itself_is_no_change(monkeypatch):
+    monkeypatch.setattr(leftovers, "find_running_leader", lambda view: None)
+    nodes = {name: SimpleNamespace(process="up") for name in ("worker", "reports")}
+    servers = [SimpleNamespace(name=name, node=name) for name in nodes]
+    view = SimpleNamespace(lab=SimpleNamespace(servers=servers), nodes=nodes, faults={})
+    finder = leftovers.LeftoverFinder(SimpleNamespace(view=view), None, None)
+    nodes["worker"].process = nodes["reports"].process = "down"
+    view.faults[1] = SimpleNamespace(fault=SimpleNamespace(kind="stop", targets=("reports",)))
+    assert [each.text for each in finder.find((), was_disturbed=False)] == ["reports is still stopped"]

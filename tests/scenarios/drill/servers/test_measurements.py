@@ -166,3 +166,16 @@ def test_output_that_a_diagnostic_expects_is_evidence_of_the_cause():
     ]
     truth = build_ground_truth(cause, BatchObservation(lines=tuple(lines)), [])
     assert truth.cause_evidence == {"trace/shell": (4, 5)}
+
+
+def test_log_line_that_is_quoted_in_the_shell_counts_as_in_its_log():
+    cause = ServerCause(diagnosis="Slow", repair=("true",), change="add a trigger", app_evidence="^db slow")
+    texts = [
+        "9.100 s INFO add a trigger",
+        "9.200 s WARN db slow: 1 s",
+        "9.300 s ERROR web failed",
+        "9.400 s INFO web ok",
+    ]
+    lines = tuple(ObservedLine(1, "trace/shell", text, False, number, "INFO") for number, text in enumerate(texts, 1))
+    truth = build_ground_truth(cause, BatchObservation(lines=lines), [])
+    assert (truth.cause_evidence, truth.evidence) == ({"trace/shell": (1, 2)}, {"trace/shell": (1, 2, 3)})

@@ -18,7 +18,7 @@ from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill
 from tests.scenarios.drill.servers.files import CAUSES, write_drill
 from tests.scenarios.drill.servers.test_choice import plan
 from tui.cli.drill import drills
-from tui.cli.drill.choice import choose_server_drill
+from tui.cli.drill.server_choice import choose_server_drill
 from tui.cli.user_paths import drills_home
 
 pytestmark = pytest.mark.exhaustive

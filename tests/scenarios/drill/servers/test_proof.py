@@ -99,7 +99,7 @@ def prove(monkeypatch):
         )
         if driver.outcome.trial:
             cause = replace(cause, trial=Trial(trigger="a stall", script="stall"))
-        drill = SimpleNamespace(cause=cause, list_passwords=lambda: ["hunter2"])
+        drill = SimpleNamespace(cause=cause, request_log="app", list_passwords=lambda: ["hunter2"])
         return await proof.prove_cause(drill, lambda _: None, **options)
 
     return run

@@ -6,22 +6,19 @@ from unittest.mock import AsyncMock
 import pytest
 
 from scenarios.drill.servers import trial
-from scenarios.drill.servers.application import Request
 from scenarios.drill.servers.causes_file import Trial
 from scenarios.drill.servers.shells import ScriptResult
+from scenarios.drill.servers.traffic import Request, Thresholds
 from tests.scenarios.drill.servers.virtual_time import pass_virtual_time, run_in_virtual_time
 
 
 def build_application(failing_s, interval_s):
-    def copy(clock, on_request):
-        async def run(rng):
-            while True:
-                await pass_virtual_time(interval_s)
-                on_request(Request("write", 1, clock(), clock(), "timeout" * (failing_s[0] < clock() < failing_s[1])))
+    async def run(clock, on_request):
+        while True:
+            await pass_virtual_time(interval_s)
+            on_request(Request("write", 1, clock(), clock(), "timeout" * (failing_s[0] < clock() < failing_s[1])))
 
-        return SimpleNamespace(run=run)
-
-    return SimpleNamespace(copy=copy)
+    return SimpleNamespace(run_for_trial=run, thresholds=Thresholds())
 
 
 @pytest.mark.parametrize(

@@ -16,6 +16,7 @@ from scenarios.drill.servers.application import Load, Request
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.trainee.log_groups import group_lines
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change, ObservedProcess
+from scenarios.drill.trainee.routes import RouteState
 from scenarios.drill.trainee.trends import BatchState
 from scenarios.spec.drill import Component, ServiceOverview
 from tests.tui.builders import MODES, ui_state, with_fields
@@ -61,7 +62,9 @@ def exhausted_pool(tmp_path):
         observer.begin_batch(20 * number - 19)
         for second in range(20 * number - 19, 20 * number + 1):
             error = "no free connection" * (second > 60)
-            observer.add_request(Request("write", second, second, second + 0.01, error))
+            request = Request("write", second, second, second + 0.01, error)
+            observer.add_request(request)
+            observer.log_order(request)
             observer._add_load(Load(attempts_per_s=1, in_use=1, queued=9 * bool(error), pool_size=1), second)
         batches.append(to_batch(number, state, observer.snapshot(lab, 20 * number + 1)))
     components = (
@@ -89,6 +92,19 @@ def test_server_drill_is_complete_at_80x24(exhausted_pool):
     assert "1 0:14 deploy 14 2 0:58 deploy 58 3 1:15 deploy 75" in shown["changes"]
     assert re.search(r"×20 ERROR app write failed: no free connection .* since 1:01", shown["log"])
     assert shown["drill_status"].startswith("▸ ack ○ severity")
+
+
+def test_routes_of_an_application_fit_80x24_and_the_affected_ones_are_never_hidden(exhausted_pool):
+    idle = [
+        RouteState(f"worker{number} → db", 0, 2, None, None, 0.01, "nothing arrives for 9 s") for number in range(12)
+    ]
+    waiting = RouteState("web → db", 0, 15, None, None, 0.008, "no response for 9 s", is_waiting=True)
+    *earlier, last = exhausted_pool.batches
+    last = replace(last, observation=replace(last.observation, routes=(*idle, waiting)))
+    shown = render(replace(exhausted_pool, batches=(*earlier, last)))
+    assert re.search(r"ROUTES .* rate usual errors p99 usual .* \d more", shown["batch_metrics"])
+    assert shown["batch_metrics"].endswith("✖ web → db 0/s 15/s - - 8 ms no response for 9 s")
+    assert "ERROR" in shown["log"]
 
 
 def test_final_checks_do_not_look_like_an_outage(exhausted_pool):

@@ -14,7 +14,7 @@ from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 TITLE = "ALERTS"
 KEY_HINT_WIDTH = len(" tab 2 firing ─")
 # The alerts of the lab and of real servers, the gravest first. All others follow in the order in which they fired.
-_ALERTS_BY_GRAVITY = ("MissingOrders", "HighErrorRate", "LowThroughput", "HighLatency")
+_ALERTS_BY_GRAVITY = ("MissingOrders", "NoResponses", "HighErrorRate", "LowThroughput", "HighLatency")
 HINT_READING_S = 45.0  # for this long, a hint takes rows from the other panes
 
 

@@ -11,7 +11,7 @@ from math import ceil
 from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
 from scenarios.drill.trainee.trends import EventTrend, event_trends
-from tui.modes.drill.panes import changes
+from tui.modes.drill.panes import changes, routes
 from tui.modes.drill.panes.charts import Mark, TimeAxis, draw_bars, draw_marks, draw_ruler
 from tui.modes.drill.panes.rendering import (
     deviation_arrow,
@@ -39,6 +39,7 @@ EVENT_ROWS_MIN = 3
 CHART_ROWS_MAX = 3
 AXIS_STEP_S = 30  # the axis grows in steps, so that the charts do not shift every second
 AXIS_SPAN_MIN_S = 60
+CHART_BLOCK_ROWS_MIN = 3  # the heading, one chart and the marks
 # The charts that a low pane keeps if they are equally unusual. An incident's own metric ranks after these.
 _CHARTS_BY_PRIORITY = (IMPACT, ERRORS, LATENCY, TRAFFIC)
 
@@ -54,7 +55,7 @@ def count_charts(view: DrillView) -> int:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the charts, and below them as many event counts as fit."""
-    lines = _chart_rows(view, ui, width, height)
+    lines = _top_rows(view, ui, width, height)
     if height - len(lines) >= EVENT_ROWS_MIN:
         lines += _event_rows(view, ui, width, height - len(lines))
     return fit(lines, width, height, ascii=ui.ascii)
@@ -63,9 +64,19 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def item_at(view: DrillView, ui: UiState, width: int, height: int, line: int) -> int | None:
     """Return the index of the event in row `line` below the heading, or None."""
     names = [event.name for event in sorted_event_trends(view)]
-    top = len(_chart_rows(view, ui, width, height))
+    top = len(_top_rows(view, ui, width, height))
     shown = window_around(len(names), selected_item_index(ui, names), height - top - 1)
     return shown[line - top] if 0 <= line - top < len(shown) else None
+
+
+def _top_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the charts. An application's routes come first, because they say more."""
+    if not view.routes:
+        return _chart_rows(view, ui, width, height)
+    lines = routes.render(view, ui, PANE, width, height)
+    room = height - len(lines)
+    needed = CHART_BLOCK_ROWS_MIN + EVENT_ROWS_MIN * is_focused(ui, PANE)
+    return [*lines, *_chart_rows(view, ui, width, room)] if room >= needed else lines
 
 
 def _choose_series(view: DrillView, count: int) -> list[Series]:

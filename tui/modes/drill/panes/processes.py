@@ -141,7 +141,7 @@ def _draw(view: DrillView, ui: UiState, width: int, height: int) -> tuple[Canvas
     if not view.batches or not groups:
         put_centred(canvas, range(width), height // 2, "◌ The service is starting.", "dim")
         return canvas, {}
-    entry_width = len(CUSTOMERS) + len(ARROW) if view.has_shell else 0
+    entry_width = len(CUSTOMERS) + len(ARROW) if view.has_shell and not view.routes else 0  # a driver has a card
     # Move components to the side, from the last one, until the others fit. A server drill's databases must stay.
     for kept in range(len(groups), 1 if view.has_steady_traffic else 0, -1) if height >= CARD_HEIGHT else ():
         side = [node for group in groups[kept:] for node in group.nodes]
@@ -164,6 +164,8 @@ def _draw(view: DrillView, ui: UiState, width: int, height: int) -> tuple[Canvas
         left = x
         at_side = (each.component.name for each in groups[kept:])
         undrawn_calls = [Label((f"→ {name}",), "dim") for name in at_side if name in group.component.calls]
+        if view.routes:  # an application has more calls than lanes, and a card has room for only one note
+            undrawn_calls = _summarize_calls(group, following)
         for node, card_width in zip(group.nodes, group.widths, strict=True):
             boxes[node.id] = box = Box(range(x, x + card_width + growth), card_rows)
             draw_card(canvas, node._replace(notes=(*node.notes, *undrawn_calls)), box, card_rows[1:-1], ascii=ui.ascii)
@@ -175,6 +177,14 @@ def _draw(view: DrillView, ui: UiState, width: int, height: int) -> tuple[Canvas
     _draw_lanes(canvas, groups[:kept], spans, card_rows.stop)
     top = max(0, (CARD_HEIGHT - len(side)) // 2)
     return canvas, boxes | _draw_chips(canvas, side, Box(range(x + 1, width), card_rows[top:]), is_column=True)
+
+
+def _summarize_calls(group: _Group, following: _Group | None) -> list[Label]:
+    names = [name for name in group.component.calls if following is None or name != following.component.name]
+    if not names:
+        return []
+    more = f" +{len(names) - 1}" if names[1:] else ""
+    return [Label((f"→ {', '.join(names)}", f"→{','.join(names)}", f"→ {names[0]}{more}"), "dim")]
 
 
 def _draw_gap(group: _Group, following: _Group | None) -> str:

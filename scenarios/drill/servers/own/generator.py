@@ -1,0 +1,146 @@
+"""Writes a causes file for an application, by filling the templates in `causes/` from its baseline.
+
+A template is a `[cause.NAME]` table with slots such as `<table>`. It is left out if the application has nothing to put
+into one of its slots. The result is plain text, so that the drill runs exactly what a team would save.
+
+Invariant: the same server file, seed and set of steady routes and tables give the same causes, apart from delays.
+"""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+import tomllib
+from collections.abc import Mapping
+from pathlib import Path
+
+from cluster.server_file.model import ServerFile
+from scenarios.drill.servers.own.baseline import Baseline
+from scenarios.drill.servers.own.calls import Kind, Route
+from scenarios.drill.servers.own.server_file import list_presets
+
+_TEMPLATES = ("network", "programs", "postgres", "redis")
+_SLOT = re.compile(r"<([a-z_]+)>")
+_CAUSE_START = re.compile(r"^(?=\[cause\.\w+\]$)", re.MULTILINE)
+_PLAIN_TABLE = re.compile(r"[a-z_][a-z0-9_]*(\.[a-z_][a-z0-9_]*)?")  # any other name would need quoting in each script
+_JOB_NAMES = ("reports", "exports", "maintenance")
+_BACKGROUND_SLOWDOWN = 5  # the alert needs less than 30% of the usual rate
+_DELAY_RANGE_S = (0.15, 3.0)  # visible on its route, and shorter than the time after which a call counts as unanswered
+
+Slots = dict[str, str]
+
+
+def choose_job(file: ServerFile) -> str:
+    """Return the name of the job that some causes need, or "" if the application has no database for it."""
+    if not (list_presets(file, "postgres") or list_presets(file, "redis")):
+        return ""
+    used = {name for program in file.programs for name in (program.name, program.group)}
+    return next((name for name in _JOB_NAMES if name not in used), "")
+
+
+def generate_causes(file: ServerFile, baseline: Baseline, seed: int) -> str:
+    chooser = _Chooser(file, baseline, seed)
+    slots = {"job": job} if (job := choose_job(file)) else {}
+    slots |= chooser.choose_routes() | chooser.choose_programs() | chooser.choose_postgres() | chooser.choose_redis()
+    causes = []
+    for name in _TEMPLATES:
+        _, *templates = _CAUSE_START.split(_read_template(name))
+        causes += [_fill(template, slots) for template in templates if set(_SLOT.findall(template)) <= slots.keys()]
+    # The other causes' changes are the harmless ones, so that no entry of CHANGES stands out.
+    changes = [cause["change"] for cause in tomllib.loads("".join(causes)).get("cause", {}).values()]
+    lines = "".join(f"  {json.dumps(change)},\n" for change in changes)
+    header = _fill(_read_template("header"), {"changes": lines})
+    jobs = _fill(_read_template("job"), slots) if job else ""
+    return "\n".join(part.strip() + "\n" for part in (header, jobs, *causes) if part)
+
+
+def _read_template(name: str) -> str:
+    return (Path(__file__).with_name("causes") / f"{name}.txt").read_text(encoding="utf-8")
+
+
+def _fill(template: str, slots: Mapping[str, str]) -> str:
+    return _SLOT.sub(lambda found: slots[found[1]], template)
+
+
+class _Chooser:
+    """Chooses among the parts of an application whose failure an alert would notice."""
+
+    def __init__(self, file: ServerFile, baseline: Baseline, seed: int) -> None:
+        self._file = file
+        self._baseline = baseline
+        self._seed = seed
+        watched = baseline.customer_path | {kind.route.caller for kind in baseline.background}
+        self._routes = sorted(
+            route for route, usage in baseline.routes.items() if usage.is_steady and route.caller in watched
+        )
+
+    def _draw(self, slot: str) -> random.Random:
+        return random.Random(f"{self._seed}/{slot}")
+
+    def _rate_severity(self, program: str, *, is_only_slow: bool = False) -> str:
+        if program not in self._baseline.customer_path:
+            return "3"
+        return "2" if is_only_slow else "1"
+
+    def _choose_delay_s(self, route: Route, calls_per_s: float) -> float:
+        """Return how long each of these calls must take for an alert to fire."""
+        baseline = self._baseline
+        if route.caller in baseline.customer_path:
+            latency_max_s = max(baseline.find_latency_max_s(Kind(each, "")) for each in baseline.customer_routes)
+            calls_per_request = max(1.0, calls_per_s / baseline.customer_rate)
+            delay_s = 2 * latency_max_s / calls_per_request
+        else:
+            delay_s = _BACKGROUND_SLOWDOWN / calls_per_s
+        shortest_s, longest_s = _DELAY_RANGE_S
+        return min(longest_s, max(shortest_s, delay_s))
+
+    def choose_routes(self) -> Slots:
+        slots = {}
+        for slot in ("rejected", "dropped", "slow") if self._routes else ():
+            route = self._draw(slot).choice(self._routes)
+            slots[f"{slot}_caller"] = route.caller
+            slots[f"{slot}_target"] = route.target
+            slots[f"{slot}_severity"] = self._rate_severity(route.caller, is_only_slow=slot == "slow")
+            delay_s = self._choose_delay_s(route, self._baseline.routes[route].round_trips_per_s)
+            slots[f"{slot}_ms"] = str(50 * round(20 * delay_s))
+        return slots
+
+    def choose_programs(self) -> Slots:
+        programs = sorted({name for route in self._routes for name in route} - self._baseline.drivers)
+        slots = {}
+        for slot in ("crashed", "hung") if programs else ():
+            slots[slot] = program = self._draw(slot).choice(programs)
+            slots[f"{slot}_severity"] = self._rate_severity(program)
+        return slots
+
+    def _find_store(self, preset: str) -> str:
+        """Return the server to which the shell's client connects, if the application uses it steadily."""
+        for server in list_presets(self._file, preset)[:1]:
+            if server.name == server.group and any(route.target == server.group for route in self._routes):
+                return server.name
+        return ""
+
+    def choose_postgres(self) -> Slots:
+        server = self._find_store("postgres")
+        tables = [each for each in self._baseline.tables if each.route.target == server and each.route in self._routes]
+        if not tables:  # every cause concerns the writes
+            return {}
+        slots = {
+            "postgres": server,
+            "postgres_severity": min(self._rate_severity(each.route.caller) for each in tables),
+        }
+        tables = [each for each in tables if each.has_inserts and _PLAIN_TABLE.fullmatch(each.name)]
+        tables = [each for each in tables if each.route.caller in self._baseline.customer_path] or tables
+        if tables:
+            table = self._draw("table").choice(tables)
+            slots["table"] = table.name
+            slots["bare_table"] = table.name.rpartition(".")[2]
+            slots["table_severity"] = self._rate_severity(table.route.caller)
+            slots["slow_table_severity"] = self._rate_severity(table.route.caller, is_only_slow=True)
+            slots["trigger_s"] = f"{self._choose_delay_s(table.route, 1.0):.1f}"
+        return slots
+
+    def choose_redis(self) -> Slots:
+        server = self._find_store("redis")
+        return {"redis": server, "redis_severity": self._rate_severity(server)} if server else {}

@@ -1,0 +1,211 @@
+"""Prepares a drill on a team's own application, in a lab that the trainee never sees.
+
+The drill's menu, hints and scoring are built around one cause, so that cause must be known to page before the drill
+starts. A cause that does not page here is undone, and another is drawn. No trace of it reaches the drill's own servers.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.server_file.model import ServerFile
+from cluster.session.commander import LabCommander
+from cluster.telemetry.events import Event
+from cluster.telemetry.traffic import PHASE_RUNNING, RequestsLogged
+from cluster.text.escaping import escape_line
+from scenarios.drill.engine.journal import Listener
+from scenarios.drill.servers import shells
+from scenarios.drill.servers.alerts import ServerAlertMonitor
+from scenarios.drill.servers.definition import ServerDrill, Setup, build_survey_lab, find_files, has_causes_file
+from scenarios.drill.servers.jobs import TASK_FILE
+from scenarios.drill.servers.observer import ServerObserver
+from scenarios.drill.servers.operations import Operations
+from scenarios.drill.servers.own.baseline import Baseline, measure_baseline
+from scenarios.drill.servers.own.calls import Call, CallLog
+from scenarios.drill.servers.own.traffic import DriverTraffic
+from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Connection, Request
+from scenarios.drill.servers.workbench import Workbench, open_lab
+
+BASELINE_S = 8.0
+BASELINE_MAX_S = 20.0  # for drivers that send few requests
+PAGE_TIMEOUT_S = 15.0  # the slowest alert, for background work, needs up to 9 s
+_WARMUP_S = 1.0  # a program's first requests load its code, and fill its pools
+_REQUESTS_MIN = 12
+_CALM_S = 1.0
+_CALM_TIMEOUT_S = 30.0
+
+Loader = Callable[[Setup], ServerDrill]
+
+
+async def prepare_drill(
+    source: str, setup: Setup, load: Loader, report: Listener, *, tries: bool = True
+) -> ServerDrill:
+    """Measure the application's baseline, unless `setup` has it, and return the drill that `load` chooses.
+
+    With `tries`, a generated cause has been shown to page. Raise `UsageError` if the application is unsuitable.
+    """
+    must_try = tries and not has_causes_file(source)
+    if setup.baseline is not None and not must_try:
+        return load(setup)
+    spec = build_survey_lab(source, setup)
+    assert spec.user_nodes is not None
+    assert spec.user_nodes.servers is not None
+    origin = f", with the causes in {find_files(source)[1]}" if has_causes_file(source) else ""
+    report(f"starting your application{origin}")
+    async with open_lab(spec) as lab:
+        await _wait_for_start(lab)
+        if setup.baseline is None:
+            report(f"measuring its usual requests, for {BASELINE_S:g} s")
+            setup = replace(setup, baseline=await _survey(lab, spec.user_nodes.servers))
+        drill = load(replace(setup, unpaged={}))
+        if must_try:
+            report("choosing an outage that pages")
+            drill = await _Rehearsal(lab, drill).choose(load)
+    return drill
+
+
+async def _wait_for_start(lab: LabCommander) -> None:
+    try:
+        await lab.wait_until(lambda: lab.view.traffic.phase == PHASE_RUNNING, None)
+    except EnvironmentFailed:
+        if failure := lab.view.traffic.failure:
+            raise UsageError(f"the application does not start: {failure}") from None
+        raise
+
+
+async def _survey(lab: LabCommander, file: ServerFile) -> Baseline:
+    drivers = {server.group for server in file.servers if server.is_driver}
+    log = CallLog(lab.view.servers, time.monotonic)
+    calls: list[Call] = []
+    requests: list[Call] = []  # the drivers' calls
+
+    def add_calls(event: Event) -> None:
+        for call in log.add(event) if isinstance(event, RequestsLogged) else ():
+            calls.append(call)
+            if call.route.caller in drivers:
+                requests.append(call)
+
+    lab.listeners.append(add_calls)
+    with suppress(TimeoutError):
+        await lab.wait_until(lambda: requests or _find_ended(lab, file), BASELINE_MAX_S)
+    if requests:
+        await asyncio.sleep(_WARMUP_S)
+    calls.clear()
+    has_begun = bool(requests)
+    requests.clear()
+    began_s = time.monotonic()
+    with suppress(TimeoutError):
+        if has_begun:
+            await asyncio.sleep(BASELINE_S)
+            await lab.wait_until(
+                lambda: len(requests) >= _REQUESTS_MIN or _find_ended(lab, file), BASELINE_MAX_S - BASELINE_S
+            )
+    lab.listeners.remove(add_calls)
+    if problem := _find_ended(lab, file) or _judge_requests(requests):
+        raise UsageError(escape_line(f"{file.path}: {problem}"))
+    baseline = measure_baseline(calls, drivers, began_s, time.monotonic())
+    if not any(usage.is_steady for usage in baseline.customer_routes.values()):
+        raise UsageError(f"{file.path}: the drivers pause for too long; make one send a request every second or two")
+    return baseline
+
+
+def _find_ended(lab: LabCommander, file: ServerFile) -> str:
+    """Describe a program that has ended for good, and what to do about it, or return ""."""
+    for server in file.servers:
+        if lab.view.nodes[server.node].process != "down" or server.on_exit != "fail":
+            continue
+        for exit in lab.view.exits:
+            if exit.process != server.node:
+                continue
+            if server.is_driver and exit.exit_code == 0:
+                return f'{server.name} has finished, but customers must keep coming; set on_exit = "restart" for it'
+            last_words = exit.log_tail[-1] if exit.log_tail else exit.description
+            return f"{server.name} exits without any fault ({last_words}); fix that first"
+    return ""
+
+
+def _judge_requests(requests: Sequence[Call]) -> str:
+    """Say why the drivers' requests are no baseline, and what to do about it, or return ""."""
+    if not requests:
+        return (
+            "no driver has had a response that faultline can decode; connect one to a {NAME.PORT.proxy} port, "
+            "with HTTP/1, PostgreSQL or Redis, and without TLS"
+        )
+    failed = [call for call in requests if call.is_failure]
+    refused = [call for call in requests if call.error]
+    if 2 * len(refused) > len(requests):  # some 404s are ordinary, but a driver that is not logged in does no work
+        failed = refused
+    if len(failed) > FAILED_SHARE_MAX * len(requests):
+        last = failed[-1]
+        return (
+            f"{len(failed)} of the drivers' {len(requests)} requests fail without any fault, "
+            f"such as {last.kind.label}: {last.error}; fix that first"
+        )
+    if len(requests) < _REQUESTS_MIN:
+        return f"the drivers sent only {len(requests)} requests in {BASELINE_MAX_S:g} s; make one send one each second"
+    return ""
+
+
+class _Rehearsal:
+    """Injects causes under the drill's own alert rules."""
+
+    def __init__(self, lab: LabCommander, drill: ServerDrill) -> None:
+        assert drill.baseline is not None
+        self._lab = lab
+        self._drill = drill
+        self._workbench = Workbench(lab, drill)
+        self._traffic = DriverTraffic(drill.baseline, time.monotonic)
+        self._monitor = ServerAlertMonitor(self._traffic.thresholds)
+        self._failed_s = time.monotonic()
+        self._succeeded_s = 0.0
+        observer = ServerObserver(self._workbench.folder / "home/logs", lambda error: None, drill.request_log)
+        self._traffic.connect(Connection(lab, self._workbench, observer, self._monitor, self._add_request))
+
+    def _add_request(self, request: Request) -> None:
+        self._monitor.add(request)
+        self._monitor.evaluate(0)
+        if request.has_failed or self._is_paging:
+            self._failed_s = request.answered_s
+        else:
+            self._succeeded_s = request.answered_s
+
+    @property
+    def _is_paging(self) -> bool:
+        return any(state.is_firing for state in self._monitor.states)
+
+    async def choose(self, load: Loader) -> ServerDrill:
+        drill = self._drill
+        operations = Operations(self._lab, drill.servers, self._traffic.commands, lambda line: "")
+        async with shells.serve_shells(self._workbench.run_dir, None, operations), asyncio.TaskGroup() as tasks:
+            watcher = tasks.create_task(self._traffic.run())
+            while reason := await self._try(drill.cause_name):
+                drill = load(replace(drill.setup, unpaged=drill.setup.unpaged | {drill.cause_name: reason}))
+            watcher.cancel()
+        return drill
+
+    async def _try(self, name: str) -> str:
+        """Return "" if the cause pages. Otherwise undo it, and say why it is of no use."""
+        cause = self._workbench.drill.file.cause[name]
+        try:
+            await self._lab.wait_until(lambda: self._succeeded_s - self._failed_s >= _CALM_S, _CALM_TIMEOUT_S)
+        except TimeoutError:
+            raise EnvironmentFailed(
+                "the application keeps failing without an outage; is the host overloaded?"
+            ) from None
+        result = await self._workbench.run_script(f"{cause.prepare}\n{cause.inject}")
+        if not result.exit_code:
+            with suppress(TimeoutError):
+                await self._lab.wait_until(lambda: self._is_paging, PAGE_TIMEOUT_S)
+                return ""
+        for command in cause.repair:
+            await self._workbench.run_script(command)
+        for job in self._drill.file.jobs:  # a repair may only stop it
+            await self._workbench.run_script(f": >data/{job}/{TASK_FILE}; start {job}")
+        self._failed_s = time.monotonic()
+        return result.finding or f"it caused no page within {PAGE_TIMEOUT_S:g} s"

@@ -1,0 +1,114 @@
+"""Drills on a team's own application, with generated causes and real programs."""
+
+import json
+import os
+import signal
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+import cluster
+from scenarios.drill.servers.definition import Setup, load_server_drill
+from scenarios.drill.servers.own.baseline import measure_baseline
+from scenarios.drill.servers.own.calls import Kind, Route
+from tests.cluster.supervisor.labs import ProcessWatcher, parent_of
+from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
+from tests.e2e.test_drill_resume import descendants
+from tests.programs import needs
+from tests.scenarios.drill.servers.own.applications import NOTES, build_call
+from tui.cli import run
+
+pytestmark = [pytest.mark.processes, pytest.mark.exhaustive, pytest.mark.timeout(400)]
+
+SHOP = str(Path(cluster.__file__).parent / "examples" / "shop.toml")
+
+
+@needs("tmux")
+def test_shop_is_repaired_at_the_console_and_its_own_bug_costs_nothing(runtime):
+    result = runtime / "result.json"
+    with closing(Terminal(runtime, 80, 24)) as console:
+        options = ("--cause", "dropped_route", "--level", "1", "--out", str(result))
+        console.start("drill", SHOP, *options, XDG_STATE_HOME=str(runtime / "state"), SHELL="/bin/sh")
+        console.until("PAGED", "ROUTES", r"checkout → payments .* no response", within_s=BATCHES_DEADLINE_S)
+        console.press("!")
+        console.until("drill ~")
+        console.type_line("stop checkout; firewall | grep DROP | pin; diagnose drops")
+        console.until("stands for your customers", "recorded pin", "recorded diagnose")
+        console.type_line("firewall delete $(firewall | awk '/DROP/ { print $1; exit }')")
+        console.until("deleted rule")
+        console.type_line("until resolve 2>/dev/null; do sleep 1; done; exit")
+        console.until("your application, not scored: charged-once failed", within_s=BATCHES_DEADLINE_S)
+        console.press("q")
+        console.wait_for_exit()
+    drill = json.loads(result.read_text())
+    servers = drill["log"]["servers"]
+    (finding,) = servers["application"]["findings"]
+    order = finding["evidence"].split()[1]
+    assert sum(order in line for line in finding["story"]) >= 2
+    assert (drill["format"], servers["is_cause_gone"], servers["leftovers"]) == (11, True, [])
+    assert not {"cluster_damaged", "data_loss"} & {each["code"] for each in drill["score"]["deductions"]}
+    assert os.listdir(runtime / "faultline") == []
+
+
+def find_seed(path, first, second):
+    """Return a seed that draws the cause `first`, and then `second`."""
+    insert = Kind(Route("writer", "db"), "INSERT notes")
+    baseline = measure_baseline([build_call(insert, tick / 4) for tick in range(32)], ["writer"], 0, 8)
+
+    def draw(seed, unpaged):
+        return load_server_drill(path, seed, setup=Setup(baseline=baseline, unpaged=unpaged)).cause_name
+
+    return next(seed for seed in range(500) if draw(seed, {}) == first and draw(seed, {first: "no"}) == second)
+
+
+@needs("postgres")
+def test_cause_that_cannot_start_is_replaced_and_only_the_trainees_changes_are_listed(runtime, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_STATE_HOME", str(runtime / "state"))
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    path = runtime / "notes.toml"
+    path.write_text(NOTES)
+    script = runtime / "script.txt"
+    script.write_text(
+        "at 1 ack\n"
+        "at 1 shell logs writer | grep starting | pin\n"
+        "at 1 shell restart all; psql -c '\\d notes' | grep audit\n"
+        "at 1 shell psql -c 'DROP TRIGGER compliance_audit ON notes' -c 'DROP FUNCTION notify_audit_service'\n"
+        "at 1 shell psql -c 'TRUNCATE notes' -c \"UPDATE plans SET name = 'paid'\"\n"
+        "at 1 diagnose trigger\n"
+    )
+    seed = find_seed(str(path), "exhausted_sequence", "slow_trigger")
+    options = ("--seed", str(seed), "--script", str(script), "--pace", "responsive", "--param", "token=Zq81xT7pLm42vB")
+    run(["drill", str(path), *options, "--json"])
+    output = capsys.readouterr()
+    log = json.loads(output.out)["log"]
+    servers = log["servers"]
+    assert (log["plan"]["cause"], servers["is_cause_gone"]) == ("slow_trigger", True)
+    assert [each["exit_code"] for each in log["deeds"] if each["deed"]["verb"] == "shell"] == [0] * 4
+    changes = sorted(each["text"] for each in servers["leftovers"])
+    assert changes == ["table notes, storage: changed", "table plans, rows: changed"]
+    assert servers["application"]["passed"] == ["no-empty-note"]
+    assert "starting with" in output.out
+    assert "Zq81xT7pLm42vB" not in output.out + output.err
+
+
+def test_saved_causes_are_proven(runtime, monkeypatch, capsys):
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(runtime))
+    path = runtime / "shop.toml"
+    path.write_text(Path(SHOP).read_text().replace("{dir}", str(Path(SHOP).parent)))
+    assert run(["drill", str(path), "--save-causes"]) == 0
+    assert "Saved 5 causes" in capsys.readouterr().out
+    assert run(["drill", str(path), "--save-causes"]) == 2
+    assert run(["validate", str(path), "--cause", "dead_program"]) == 0
+    assert "✓ dead_program: NoResponses paged; the repair works" in capsys.readouterr().out
+
+
+@needs("tmux")
+def test_drill_that_is_killed_while_it_prepares_leaves_nothing(runtime):
+    with closing(Terminal(runtime, 80, 24)) as terminal:
+        terminal.start("drill", SHOP, XDG_STATE_HOME=str(runtime / "state"))
+        terminal.until("choosing an outage", within_s=BATCHES_DEADLINE_S)
+        with closing(ProcessWatcher(descendants(terminal.shell))) as family:
+            os.kill(parent_of(terminal.supervisor()), signal.SIGKILL)
+            assert family.still_there() == []
+        assert os.listdir(runtime / "faultline") == []

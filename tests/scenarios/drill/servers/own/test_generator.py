@@ -1,0 +1,117 @@
+"""The causes that are generated for an application, and the files that cannot have a drill."""
+
+import re
+
+import pytest
+
+from cluster.core.errors import UsageError
+from scenarios.drill.servers.definition import Setup, build_spec, build_survey_lab, load_server_drill, write_causes
+from scenarios.drill.servers.own.calls import Kind, Route
+from scenarios.drill.servers.own.preparation import _judge_requests
+from scenarios.drill.trainee.shell_effects import is_read_only
+from tests.programs import needs
+from tests.scenarios.drill.servers.own.applications import ORDER, STORE, build_baseline, build_call
+from tui.cli import run
+
+pytestmark = needs("postgres", "redis-server", "redis-cli")
+
+
+@pytest.fixture
+def store(tmp_path):
+    path = tmp_path / "store" / "app.toml"
+    path.parent.mkdir()
+    path.write_text(STORE)
+    return path
+
+
+def test_stack_with_both_databases_gets_every_kind_of_cause(store):
+    drill = load_server_drill(str(store), 1, setup=Setup(baseline=build_baseline()))
+    assert (drill.slug, len(drill.file.cause), list(drill.file.jobs)) == ("store-drill", 15, ["reports"])
+    assert drill.file.shell.env["PGDATABASE"] == "store"
+    assert drill.file.cause["table_lock"].detail == ("reports", "orders")  # not the worker's table
+    assert len({cause.diagnosis for cause in drill.file.cause.values()}) == 15
+    for cause in drill.file.cause.values():
+        assert all(is_read_only(each.command) for each in cause.diagnostics), cause.diagnosis
+    calls = {component.name: component.calls for component in build_spec(drill).drill.service.components}
+    assert list(calls)[:2] == ["buyer", "web"]
+    assert (calls["buyer"], calls["worker"]) == (("web",), ("db", "queue"))
+
+
+def test_seed_gives_the_same_drill_and_the_saved_file_is_that_drill(store):
+    setup = Setup(baseline=build_baseline())
+    generated = [load_server_drill(str(store), seed, setup=setup) for seed in (5, 5, *range(6, 12))]
+    assert (generated[0].file, generated[0].cause_name) == (generated[1].file, generated[1].cause_name)
+    assert len({drill.cause_name for drill in generated}) > 2
+    store.with_suffix(".causes.toml").write_text(write_causes(str(store), 5, setup))
+    assert load_server_drill(str(store), 5, setup=setup).file == generated[0].file
+
+
+def test_causes_concern_only_what_the_baseline_has_used(store):
+    odd = Kind(Route("web", "db"), "INSERT O'Neil")
+    text = write_causes(str(store), 1, Setup(baseline=build_baseline(kinds=(ORDER, odd))))
+    families = re.findall(r'family = "(\w+)"', text)
+    assert (families.count("postgres"), families.count("redis")) == (2, 0)
+    assert "Neil" not in text
+    assert "worker" not in text
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "remedy"),
+    [
+        ("driver = true", "", "needs customers; add a .server.NAME. with driver = true"),
+        ("driver = true", "suite = true", "server.buyer: this driver runs only once"),
+        ("driver = true", 'driver = true\non_exit = "finish"', "make it an endless loop"),
+        ('preset = "redis"', 'address = "127.0.0.1:1"', "server.queue.address: a drill damages its servers"),
+        ("server.worker", "server.requests", "a log of the drill has this name"),
+    ],
+)
+def test_unsuitable_file_is_refused_before_anything_starts(store, old, new, remedy):
+    store.write_text(STORE.replace(old, new))
+    with pytest.raises(UsageError, match=remedy):
+        build_survey_lab(str(store), Setup())
+
+
+def test_key_that_needs_the_orders_is_refused(store):
+    causes = '[cause.loss]\ndiagnosis = "x"\ninject = "x"\ncheck = "x"\nrepair = ["x"]\nneeds_all_orders = true'
+    store.with_suffix(".causes.toml").write_text(causes)
+    with pytest.raises(UsageError, match=r"cause\.loss\.needs_all_orders: this key needs the drill's own application"):
+        build_survey_lab(str(store), Setup())
+
+
+@pytest.mark.parametrize(
+    ("errors", "problem"),
+    [
+        ([""] * 20, ""),
+        ([""] * 15 + ["404 Not Found"] * 5, ""),
+        (
+            [""] * 15 + ["500 Oops"] * 5,
+            "5 of the drivers' 20 requests fail without any fault, such as POST /orders: 500",
+        ),
+        (["401 Unauthorized"] * 20, "20 of the drivers' 20 requests fail"),
+        ([""] * 3, "the drivers sent only 3 requests"),
+        ([], "no driver has had a response"),
+    ],
+)
+def test_application_must_work_without_faults(errors, problem):
+    found = _judge_requests([build_call(ORDER, 1, error=error) for error in errors])
+    assert (bool(found), found[: len(problem)]) == (bool(problem), problem)
+
+
+def test_successful_request_is_no_evidence(store):
+    drill = load_server_drill(str(store), 1, setup=Setup(baseline=build_baseline()))
+    lines = [f"{route} ok: POST /orders: 9 ms" for route in drill.baseline.routes]
+    for cause in drill.file.cause.values():
+        assert not any(cause.app_evidence and re.search(cause.app_evidence, line) for line in lines), cause.diagnosis
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        (("postgres", "--save-causes"), "needs your own application's file"),
+        (("app.toml", "--param", "token=***"), "token is masked"),
+        (("double-refund", "--param", "a=1"), "without a server file cannot be combined with --param"),
+    ],
+)
+def test_option_that_cannot_apply_is_rejected(arguments, error, capsys):
+    assert run(["drill", *arguments]) == 2
+    assert error in " ".join(capsys.readouterr().err.split())
