@@ -67,9 +67,7 @@ WARMUP_TIMEOUT_S = 60
 PAGE_TIMEOUT_S = 60
 LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
 OUTPUT_LINES_MAX = 20
-SHORT_BATCH_TRAFFIC_S = (
-    2.0  # with fewer requests than this usually has, the host has stalled, and the batch shows too little
-)
+SHORT_BATCH_TRAFFIC_S = 2.0  # with less traffic, the host has stalled, and the batch shows too little
 
 
 class ServerDriver:
@@ -138,12 +136,8 @@ class ServerDriver:
             try:
                 await self._lab.wait_until(lambda: self._lab.view.traffic.phase == PHASE_RUNNING, None)
                 self._create_parts()
-                async with (
-                    shells.serve_shells(
-                        self._workbench.run_dir, self._drill.seed, self._operations
-                    ) as self._end_shells,
-                    asyncio.TaskGroup() as self._tasks,
-                ):
+                serving = shells.serve_shells(self._workbench.run_dir, self._drill.seed, self._operations)
+                async with serving as self._end_shells, asyncio.TaskGroup() as self._tasks:
                     self._poller = self._run_in_background(self._poll())
                     if proves_health:
                         await self._prove_health()
@@ -169,9 +163,8 @@ class ServerDriver:
         self._drill = drill = bench.drill
         self._passwords = bench.passwords
         self._commands = CommandLog(bench.folder, self._journal, self._traffic.request_audit, self._passwords)
-        self._observer = ServerObserver(
-            bench.folder / "home/logs", self._commands.report_write_error, drill.request_log
-        )
+        log_dir = bench.folder / "home/logs"
+        self._observer = ServerObserver(log_dir, self._commands.report_write_error, drill.request_log)
         self._traffic.connect(Connection(lab, bench, self._observer, self._monitor, self._add_request))
         self._recorder = StateRecorder(drill.file, self._run_cause_script, bench.run_dir, self._passwords)
         self._operations = Operations(lab, drill.servers, self._traffic.commands, self.perform_line, self._log_output)
