@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from math import ceil
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec import UNSET
 from msgspec.structs import replace
@@ -27,6 +28,7 @@ from scenarios.drill.trainee.actions import DrillAction, Verb
 COMMAND_CHARS_MAX = 2_000
 _EVENT_CHARS_MAX = 150
 _RECORD = re.compile(r"(begin|end) ([0-9]{1,9}) +([0-9]{1,9})\*? *(.*)", re.DOTALL)
+_END_OF_INPUT = re.compile(r"([0-9]{1,9}) ([0-9]{1,15})")
 # Shell words that neither run another command nor redirect output.
 _PLAIN_ARGUMENTS = r"""(?: (?>[^;&|<>()`'"\\\n]|\\.|'[^']*'|"(?:(?!\$\()[^"`\\]|\\.)*")*+)?"""
 _PSQL_QUERY = re.compile(rb"^[/*]\*+ QUERY \*+/?\n(.*?)\n[/*]\*{20,}/?\n", re.DOTALL | re.MULTILINE)
@@ -34,6 +36,13 @@ _QUERY_BYTES_MAX = 64 * 1024
 _LIBEDIT_HEADER = "_HiStOrY_V2_\n"
 _DISK_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO, errno.EROFS)
 _LEAVING = ("exit", "logout", "quit", "\\q")
+
+
+class _ClientLogs(NamedTuple):
+    """What the clients in one shell have logged: all of redis-cli's history, and the unread part of psql's log."""
+
+    history: bytes
+    queries: bytes
 
 
 class CommandLog:
@@ -116,28 +125,48 @@ class CommandLog:
 
     def poll(self) -> None:
         """Read the new records. A command's recorded period includes its true one, however late this is called."""
-        since_s, self._polled_s = self._polled_s, self._journal.now_s()
+        since_s = self._polled_s
+        now_s = self._journal.now_s()
         killed = [shell for shell in self._running if read_process(int(shell)) is None]
         for record in (*self._read_records(), *(f"end {shell} {128 + signal.SIGKILL}" for shell in killed)):
             if (found := _RECORD.fullmatch(record)) is None:
                 continue
-            kind, shell, number, command = found.groups()
+            kind, shell, number, rest = found.groups()
             if kind == "end" and shell in self._running:
-                self._record_statements(shell, since_s)
+                self._record_statements(shell, self._read_final_logs(shell, rest), since_s)
                 ended = self._running.pop(shell)
                 self.end(ended, int(number), self._read_undated_input(ended))
-            elif kind == "begin" and self._last_numbers.get(shell) != number and command.strip() not in _LEAVING:
+            elif kind == "begin" and self._last_numbers.get(shell) != number and rest.strip() not in _LEAVING:
                 self._last_numbers[shell] = number  # bash reports a command twice
-                if (index := self.begin(command, since_s)) is not None:
+                if (index := self.begin(rest, since_s)) is not None:
                     self._running[shell] = index
+        logs = {shell: self._read_logs(shell) for shell in self._running}
+        if b"\0" in _read_from(self._folder / "commands", self._offset):
+            return  # another command may have written to the logs just now, which the next poll will show
+        self._polled_s = now_s
         for shell in self._running:
-            self._record_statements(shell, since_s)
+            self._record_statements(shell, logs[shell], since_s)
 
-    def _record_statements(self, shell: str, since_s: float) -> None:
+    def _read_logs(self, shell: str) -> _ClientLogs:
+        history = _read_from(self._folder / f"{shell}.history", 0)
+        queries = _read_from(self._folder / f"{shell}.queries", self._query_offsets.get(shell, 0))
+        return _ClientLogs(history, queries)
+
+    def _read_final_logs(self, shell: str, end_of_input: str) -> _ClientLogs:
+        """Return the logs as they were when a command ended. `end_of_input` is the rest of its record."""
+        logs = self._read_logs(shell)
+        if (found := _END_OF_INPUT.fullmatch(end_of_input)) is None:  # the shell has exited, so no command follows
+            return logs
+        prompt, query_bytes = found.groups()
+        history = _read_from(self._folder / f"{shell}.history.{prompt}", 0)
+        unread_bytes = max(0, int(query_bytes) - self._query_offsets.get(shell, 0))
+        return _ClientLogs(history, logs.queries[:unread_bytes])
+
+    def _record_statements(self, shell: str, logs: _ClientLogs, since_s: float) -> None:
         index = self._running[shell]
         command = self._journal.actions[index].action.argument
-        statements = self._read_history(self._folder / f"{shell}.history")
-        for query in self._read_queries(shell):
+        statements = self._take_new_lines(self._folder / f"{shell}.history", logs.history)
+        for query in self._take_queries(shell, logs.queries):
             self._commands_with_queries.add(index)
             if _shorten(self._mask(query)) not in command:  # psql also logs the argument of -c
                 statements.append(query.replace("\n", " "))
@@ -148,9 +177,8 @@ class CommandLog:
             )
             self._on_end()
 
-    def _read_queries(self, shell: str) -> list[str]:
+    def _take_queries(self, shell: str, data: bytes) -> list[str]:
         offset = self._query_offsets.get(shell, 0)
-        data = _read_from(self._folder / f"{shell}.queries", offset)
         queries = list(_PSQL_QUERY.finditer(data))
         # Skip the results, which psql logs too, but not a query that it is still writing.
         self._query_offsets[shell] = offset + max(queries[-1].end() if queries else 0, len(data) - _QUERY_BYTES_MAX)
@@ -167,16 +195,16 @@ class CommandLog:
         added = []
         for path in sorted((self._folder / "home").glob(".*_history")):
             if path.name[1:].removesuffix("_history") in command.replace("-", ""):  # not another command's file
-                added += self._read_history(path)
+                added += self._take_new_lines(path, _read_from(path, 0))
         # libedit escapes spaces and backslashes, and psql stores a line break as \x01.
         added = [re.sub(r"\\040|\x01|\\\^A", " ", line).replace("\\134", "\\") for line in added]
         if index in self._commands_with_queries:  # psql's log lacks only the backslash commands
             added = [line for line in added if line.lstrip().startswith("\\")]
         return _join_input(added)
 
-    def _read_history(self, path: Path) -> list[str]:
-        """Return the new lines of a history file."""
-        *lines, _ = _read_from(path, 0).decode(errors="replace").removeprefix(_LIBEDIT_HEADER).split("\n")
+    def _take_new_lines(self, path: Path, data: bytes) -> list[str]:
+        """Return the new lines of a history file, which now contains `data`."""
+        *lines, _ = data.decode(errors="replace").removeprefix(_LIBEDIT_HEADER).split("\n")
         known = self._histories.get(path, [])
         if lines == known[: len(lines)]:  # it is unchanged, or the client is rewriting it
             return []

@@ -1,5 +1,6 @@
 # The start-up file of a drill's interactive shell, for zsh and for bash 3.2 or later.
 # It appends NUL-terminated records to $DRILL_DIR/commands: "begin PID NUMBER COMMAND" and "end PID EXIT_CODE".
+# At a prompt, the second continues with "PROMPT QUERY_BYTES", which say where the command's input ends in the clients' logs.
 # shellcheck shell=bash source=/dev/null
 
 . "$DRILL_DIR/environment" || exit 1
@@ -23,7 +24,12 @@ _drill_wait() {
 }
 _drill_start() { _drill_wait "$1"; _drill_record begin "$1"; }
 _drill_end() {
-    if ! _drill_record end $? || [ -e "$DRILL_DIR/incomplete" ]; then
+    local code=$? query_bytes=0
+    # The drill may read the clients' logs only when the next command has added to them.
+    _drill_prompt=$((${_drill_prompt-0} + 1))
+    [ ! -e "$DRILL_DIR/$$.history" ] || command cp "$DRILL_DIR/$$.history" "$DRILL_DIR/$$.history.$_drill_prompt" 2>/dev/null
+    [ ! -r "$DRILL_DIR/$$.queries" ] || query_bytes=$(command wc -c <"$DRILL_DIR/$$.queries")
+    if ! _drill_record end "$code $_drill_prompt $((query_bytes))" || [ -e "$DRILL_DIR/incomplete" ]; then
         [ -n "${_drill_warned-}" ] || echo "[drill] the shell's logs are incomplete: cannot write to $DRILL_DIR; free some space"
         _drill_warned=1
     fi

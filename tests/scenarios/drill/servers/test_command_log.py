@@ -1,6 +1,7 @@
 """The commands and the client input that a drill's shell records, and their times."""
 
 import os
+import subprocess
 
 import pytest
 
@@ -11,6 +12,7 @@ from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.operations import INFRASTRUCTURE_USAGES
 from scenarios.drill.servers.workspace import create_workspace
 from scenarios.drill.trainee.actions import DrillAction
+from tests.programs import needs
 from tests.scenarios.drill.servers.files import CAUSES, write_drill
 from tests.scenarios.faultline_runs import ROOT
 
@@ -78,6 +80,53 @@ def test_psql_statement_is_dated_and_backslash_command_is_marked(tmp_path, edge)
     assert shell.end() == [
         (0, 5, "$ psql ▸ \\dt (exit 0; input undated, within 5 s of the client's start)"),
         (2, 3, "$ psql ▸ truncate orders; (entered)"),
+    ]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("program", ["bash", pytest.param("zsh", marks=needs("zsh"))])
+def test_late_poll_gives_each_statement_to_its_own_command(tmp_path, program):
+    shell = Shell(tmp_path, "")
+    script = rf"""
+        . "{ROOT}/scenarios/drill/servers/startup.sh"
+        PATH="{os.environ["PATH"]}"
+        query() {{ printf '********* QUERY **********\n%s\n{"*" * 26}\n' "$1" >>"$DRILL_PSQL_LOG"; }}
+        _drill_start '1 ls'; _drill_end
+        _drill_start '2 redis-cli -n 1'; echo 'get a' >>"$REDISCLI_HISTFILE"; _drill_end
+        _drill_start '3 psql one'; query 'select 1;'; _drill_end
+        _drill_start '4 redis-cli -n 2'; echo 'get b' >>"$REDISCLI_HISTFILE"; _drill_end
+        _drill_start '5 psql two'; query 'select 2;'; _drill_end
+    """
+    environment = {**os.environ, "DRILL_DIR": str(shell.folder)}
+    subprocess.run([program, "-c", script], env=environment, capture_output=True, check=True)
+    shell.log.poll()
+    statements = [record.action.argument for record in shell.journal.actions if record.result == "entered"]
+    assert statements == [
+        "redis-cli -n 1 ▸ get a",
+        "psql one ▸ select 1;",
+        "redis-cli -n 2 ▸ get b",
+        "psql two ▸ select 2;",
+    ]
+
+
+def test_statement_of_a_command_that_begins_during_a_poll_waits_for_the_next(tmp_path, monkeypatch):
+    shell = Shell(tmp_path, "ls")
+    read_logs = shell.log._read_logs
+
+    def read_logs_late(pid):
+        monkeypatch.undo()
+        with (shell.folder / "commands").open("a") as file:
+            file.write(f"end {PID} 0 1 0\0begin {PID} 2 redis-cli\0")
+        (shell.folder / f"{PID}.history").write_text("ping\n")
+        return read_logs(pid)
+
+    monkeypatch.setattr(shell.log, "_read_logs", read_logs_late)
+    shell.write("events", "")
+    shell.write("events", "")
+    assert shell.end() == [
+        (0, 3, "$ ls (exit 0)"),
+        (1, 4, "$ redis-cli (exit 0)"),
+        (1, 3, "$ redis-cli ▸ ping (entered)"),
     ]
 
 
