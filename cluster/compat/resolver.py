@@ -18,7 +18,7 @@ from importlib.abc import Loader
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from pkgutil import resolve_name
-from types import ModuleType
+from types import CodeType, ModuleType
 from typing import Any
 
 from cluster.compat import MovedModule, missing_attribute, table
@@ -78,19 +78,33 @@ class _ForwardingLoader(Loader):
     def create_module(self, spec: ModuleSpec) -> ModuleType:
         module = _ForwardingModule(spec.name, f"Moved to `{self._target}`.")
         module.__target__ = import_module(self._target)
-        if hasattr(module.__target__, "__path__"):
-            # Empty, so that the modules of a moved package also come from this loader and are not executed twice.
-            module.__path__ = []
         return module
 
     def exec_module(self, module: ModuleType) -> None:
         """Do nothing: a forwarding module has no code."""
 
+    def get_code(self, name: str) -> CodeType | None:
+        """Return the code of the current module, which `python -m` runs."""
+        loader: Any = _find_target(self._target).loader
+        code: CodeType | None = loader.get_code(self._target)
+        return code
+
+
+def _find_target(path: str) -> ModuleSpec:
+    if (spec := find_spec(path)) is None:
+        raise ModuleNotFoundError(f"No module named {path!r}", name=path)
+    return spec
+
 
 def find_moved_module(name: str) -> ModuleSpec | None:
     """Return the spec of the forwarding module for an old path, or None if the path is not an old one."""
     target = _new_path(name)
-    return None if target is None else ModuleSpec(name, _ForwardingLoader(target))
+    if target is None:
+        return None
+    found = _find_target(target)
+    # A package's search path stays empty, so that its modules also come from this loader and are not executed twice.
+    is_package = found.submodule_search_locations is not None
+    return ModuleSpec(name, _ForwardingLoader(target), origin=found.origin, is_package=is_package)
 
 
 def _new_path(name: str) -> str | None:
@@ -114,6 +128,9 @@ def find_old_name(module: ModuleType, name: str) -> object:
     path = f"{module.__name__}.{name}"
     if hasattr(module, "__path__") and _new_path(path) is not None:
         return import_module(path)
+    # `git pull` leaves a moved package's folder behind if it has a `__pycache__`, and Python imports that as a package.
+    if vars(module).get("__file__") is None and (new_path := _new_path(module.__name__)) is not None:
+        return getattr(import_module(new_path), name)
     raise missing_attribute(module, name)
 
 

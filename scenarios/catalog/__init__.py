@@ -27,7 +27,8 @@ from scenarios.catalog.files import (
     builtin_spec_files,
     directory_name,
     find_builtin_spec_files,
-    module_path,
+    find_incident_file,
+    package_name,
     read_builtin_spec,
     summarize_errors,
 )
@@ -146,21 +147,21 @@ def load_incident(slug: str) -> Incident:
         raise UsageError(f"{slug} is not implemented yet (run `faultline show {slug}` to read its original report)")
     if listed.pack is not None:
         return load_pack(listed.pack, spec)
-    return load_builtin(_package_name(slug), spec)
+    return load_builtin(package_name(_find_directory(slug)), spec)
 
 
 def incident_file(slug: str, name: str) -> Path:
     """Return the path of a file in an incident's directory. The file need not exist."""
     if (pack := pack_directory(slug)) is not None:
         return pack / name
-    return module_path(_package_name(slug)) / name
+    return find_incident_file(_find_directory(slug), name)
 
 
-def _package_name(slug: str) -> str:
+def _find_directory(slug: str) -> Path:
     folder = next((file.parent for file in find_builtin_spec_files(slug)), None)
     if folder is None:
         raise UnknownIncident(f"unknown incident {slug!r} (run `faultline incidents` for a list)")
-    return f"scenarios.{folder.parent.name}.{folder.name}"
+    return folder
 
 
 def resolve_incident(text: str) -> str:

@@ -1,6 +1,7 @@
 """Locates the files of the built-in incidents, and reads spec files.
 
-A built-in incident lives in `scenarios/FAMILY/NAME/`, such as `scenarios/election/stale_lock_holder/`.
+A built-in incident lives in `scenarios/incidents/FAMILY/NAME/`. One that a user wrote in an older checkout lives in
+`scenarios/FAMILY/NAME/`, and its files take precedence over those of a shipped incident with that family and name.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from cluster.text.input_limits import SPEC_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
 from scenarios.original_reports import IncidentSummary, load_incident_summaries
 from scenarios.packs.discovery import SPEC_FILE
+from scenarios.packs.importer import INCIDENTS_PACKAGE
 from scenarios.packs.locations import display_path
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.parser import parse_spec
@@ -26,7 +28,33 @@ _SPEC_CACHE_SIZE = 256
 
 
 def builtin_spec_files() -> Iterator[Path]:
-    return (file for file in sorted(_SCENARIOS_DIR.glob(f"*/*/{SPEC_FILE}")) if file.is_file())
+    return iter(_find_spec_files("*"))
+
+
+def _list_roots() -> tuple[Path, Path]:
+    """Return the directories that contain the families of incidents, by precedence."""
+    return _SCENARIOS_DIR, _SCENARIOS_DIR / INCIDENTS_PACKAGE
+
+
+def _find_spec_files(name: str) -> list[Path]:
+    """Return the spec files in the directories that match the pattern `name`, ordered by family and name."""
+    files: dict[Path, Path] = {}
+    for root in _list_roots():
+        for file in root.glob(f"*/{name}/{SPEC_FILE}"):
+            if file.is_file():
+                files.setdefault(file.relative_to(root), file)
+    return [files[path] for path in sorted(files)]
+
+
+def find_incident_file(directory: Path, name: str) -> Path:
+    """Return the path of a file of the built-in incident in `directory`. The file need not exist."""
+    candidates = (root / directory.parent.name / directory.name / name for root in _list_roots())
+    return next(filter(os.path.isfile, candidates), directory / name)
+
+
+def package_name(directory: Path) -> str:
+    """Return the name under which the directory of a built-in incident is imported."""
+    return ".".join(("scenarios", *directory.relative_to(_SCENARIOS_DIR).parts))
 
 
 def builtin_summaries() -> tuple[IncidentSummary, ...]:
@@ -53,14 +81,12 @@ def find_builtin_spec_files(slug: str) -> list[Path]:
     # Reject paths, and spellings that only a case-insensitive file system would find.
     if not (name.isidentifier() and name.islower()):
         return []
-    with os.scandir(_SCENARIOS_DIR) as entries:
-        candidates = [f"{family.path}/{name}/{SPEC_FILE}" for family in entries if family.is_dir()]
-    return [Path(file) for file in sorted(filter(os.path.isfile, candidates))]
+    return _find_spec_files(name)
 
 
 def builtin_slug(directory: Path) -> str | None:
     """Return the slug of the built-in incident in `directory`, or None if it is any other directory."""
-    if directory.parent.parent != _SCENARIOS_DIR.resolve():
+    if directory.parent.parent not in [root.resolve() for root in _list_roots()]:
         return None
     return next((row.slug for row in builtin_summaries() if directory_name(row.slug) == directory.name), None)
 

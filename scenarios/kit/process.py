@@ -31,7 +31,7 @@ from cluster.processes.zygote import EXIT_CRASHED
 from cluster.workload.run_clock import loop_with_lab_clock, wall_us
 from scenarios.kit.failpoint import Failpoints
 from scenarios.kit.history import History
-from scenarios.packs.importer import directory_of
+from scenarios.packs.importer import directory_of, qualify_process_module
 from scenarios.packs.locations import display_path, error_location, error_summary
 from scenarios.process_messages import (
     PROCESS_CODEC,
@@ -70,7 +70,7 @@ class _RunEnded(Exception):
 
 
 async def _run_process(config: ProcessConfig) -> None:
-    app = importlib.import_module(f"scenarios.{config.app}")
+    app = importlib.import_module(qualify_process_module(config.app))
     connection = _RunnerConnection()
     await asyncio.get_running_loop().create_unix_connection(lambda: connection, config.control_socket)
     has_crashed = False

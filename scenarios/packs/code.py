@@ -26,7 +26,7 @@ import msgspec
 from cluster.compat.patches import to_current
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.metamorphic import MetamorphicCase
-from scenarios.packs.importer import module_file, package_for
+from scenarios.packs.importer import module_file, package_for, qualify_process_module
 from scenarios.packs.locations import display_path, error_location, error_summary
 from scenarios.records import OracleResult, Records, RunParams
 from scenarios.spec.model import IncidentSpec
@@ -116,7 +116,7 @@ def check_process_module(directory: Path, name: str) -> None:
 def is_builtin_module(name: str) -> bool:
     """Return whether `name`, such as `kit.payd`, is a process module that ships with faultline."""
     try:
-        return callable(getattr(importlib.import_module(f"scenarios.{name}"), "main", None))
+        return callable(getattr(importlib.import_module(qualify_process_module(name)), "main", None))
     except (ImportError, ValueError):
         return False
 

@@ -21,6 +21,7 @@ from types import CodeType, ModuleType
 
 _PARENT_PACKAGE = "scenarios"
 _FAULTLINE_PACKAGES = ("cluster", "scenarios", "tui")
+INCIDENTS_PACKAGE = "incidents"  # the built-in incidents, below `scenarios`
 _directory_by_package: dict[str, Path] = {}
 
 
@@ -45,6 +46,14 @@ def module_file(directory: Path, module: str) -> Path | None:
         return None
     base = directory.joinpath(*parts)
     return next((file for file in (base / "__init__.py", Path(f"{base}.py")) if os.path.isfile(file)), None)
+
+
+def qualify_process_module(name: str) -> str:
+    """Return the full name of a module that a spec names relative to `scenarios` or to `scenarios.incidents`."""
+    scenarios_dir = Path(__file__).parents[1]
+    if module_file(scenarios_dir, name) is None and module_file(scenarios_dir / INCIDENTS_PACKAGE, name) is not None:
+        return f"{_PARENT_PACKAGE}.{INCIDENTS_PACKAGE}.{name}"
+    return f"{_PARENT_PACKAGE}.{name}"
 
 
 def _is_pack_module(directory: Path, name: str) -> bool:

@@ -20,6 +20,7 @@ from cluster.clock import lab_clock
 from cluster.processes import rundir
 from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.zygote import fork_zygote
+from scenarios.packs.importer import qualify_process_module
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records.outcome import Outcome, UnexpectedExit
 from scenarios.records.reader import DELAYS_FILE
@@ -141,7 +142,7 @@ def _zygote_modules(spec: IncidentSpec, proxies: Proxies) -> tuple[str, ...]:
     apps = [*([PROXY_APP] if proxies.names else []), *(proc.module for proc in spec.processes)]
     return (
         "scenarios.kit.process",
-        *dict.fromkeys(f"scenarios.{app}" for app in apps),
+        *dict.fromkeys(map(qualify_process_module, apps)),
         *modules_to_preload(spec.backends),
     )
 

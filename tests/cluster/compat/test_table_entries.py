@@ -130,6 +130,23 @@ def test_moved_package_does_not_execute_its_modules_twice(configure):
     assert importlib.util.find_spec("shop.disk.never") is None
 
 
+@pytest.mark.parametrize("path", ["shop.disk", "shop.drive", "shop.start"])
+def test_moved_program_runs_under_its_old_path(path, configure, tmp_path):
+    (tmp_path / "shop/storage/__main__.py").write_text("import sys\nsys.exit(__name__)")
+    configure(modules={"shop.drive": "shop.disk", "shop.disk": "shop.storage", "shop.start": "shop.storage.__main__"})
+    with pytest.raises(SystemExit, match="^__main__$"):
+        runpy.run_module(path, run_name="__main__")
+
+
+def test_folder_that_a_move_has_left_behind_still_forwards(configure, tmp_path):
+    (tmp_path / "shop/disk/__pycache__").mkdir(parents=True)
+    configure(modules={"shop.disk": "shop.storage"})
+    from shop.disk import Log, log
+    from shop.storage import Log as CurrentLog
+
+    assert Log is log.Log is CurrentLog
+
+
 def test_later_moves_and_renames_leave_earlier_entries_valid(configure):
     configure(
         modules={"shop.diary": "shop.journal", "shop.journal": "shop.storage.log"},
