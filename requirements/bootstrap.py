@@ -50,7 +50,7 @@ STARTUP_MODULES = (
     "tui.cli.lab.live",
     "tui.cli.lab.dashboard",
     "cluster.supervisor_main.process",
-    "cluster.node.process",
+    "cluster.lab.node.process",
 )
 
 

@@ -20,9 +20,9 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed
+from cluster.lab.workload.run_clock import has_lab_clock, now_us
 from cluster.runtime.platform.files import sync_data
 from cluster.text.output_files import replacing
-from cluster.workload.run_clock import has_lab_clock, now_us
 
 GENESIS_HASH = "0" * 64  # the "previous hash" of a ledger's first line
 LINE_BYTES_MAX = 256 * 1024  # large enough for a record that contains all the data of one database node

@@ -25,31 +25,31 @@ from textual.filter import LineFilter
 from textual.widgets import Input
 
 from cluster.core.errors import FaultlineError
-from cluster.session.protocol import Session
+from cluster.lab.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 from tui.modes.registry import load_modes_for
-from tui.shell.command_palette import ActionProvider
 from tui.shell.config import OSC52, SENT_COMMAND_KEY, Config, save_choice
 from tui.shell.controller import Context
-from tui.shell.copying import CopyHandler
-from tui.shell.frame_clock import FPS, FPS_REDUCED_MOTION, FrameClock
-from tui.shell.keyboard import Keyboard
-from tui.shell.keyboard_layouts import find_layout_hint
-from tui.shell.line_editor import LINE_CHARS_MAX
+from tui.shell.input.command_palette import ActionProvider
+from tui.shell.input.copying import CopyHandler
+from tui.shell.input.keyboard import Keyboard
+from tui.shell.input.keyboard_layouts import find_layout_hint
+from tui.shell.input.line_editor import LINE_CHARS_MAX
+from tui.shell.input.mouse import handle_click
+from tui.shell.input.pasting import CUT_PASTE, NO_FIELD, accept_paste
 from tui.shell.mode import Mode
 from tui.shell.mode_set import PaneRenderer
-from tui.shell.motion import PaneThrottle, ReducedMotionThrottle
-from tui.shell.mouse import handle_click
 from tui.shell.overlays import ConfirmScreen, Overlay, redirect_to_overlay
-from tui.shell.painter import Painter
-from tui.shell.pasting import CUT_PASTE, NO_FIELD, accept_paste
+from tui.shell.painting.frame_clock import FPS, FPS_REDUCED_MOTION, FrameClock
+from tui.shell.painting.motion import PaneThrottle, ReducedMotionThrottle
+from tui.shell.painting.painter import Painter
+from tui.shell.painting.theming import ThemeManager
+from tui.shell.painting.toasts import Toast, draw_toasts
+from tui.shell.painting.urgent_events import is_key_result, is_new_leader
 from tui.shell.privacy import redact_paths
 from tui.shell.quitting import QuitHandler
 from tui.shell.screen import ModeScreen
 from tui.shell.store import CommandResponse, Store
-from tui.shell.theming import ThemeManager
-from tui.shell.toasts import Toast, draw_toasts
-from tui.shell.urgent_events import is_key_result, is_new_leader
 from tui.state import UiState
 from tui.terminal.clipboard import Clipboard
 from tui.terminal.complete_frames import CompleteFrames
@@ -453,7 +453,7 @@ class FaultlineApp(App[None]):
             case "palette":
                 self.action_command_palette()
             case "help":
-                from tui.shell.help_screen import HelpScreen  # not needed for the first frame
+                from tui.shell.help.help_screen import HelpScreen  # not needed for the first frame
 
                 self.push_screen(
                     HelpScreen(self._theme_styles, self.painter, self.modes, lambda: self.store.ui),

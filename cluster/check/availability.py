@@ -19,7 +19,7 @@ from collections.abc import Callable
 import msgspec
 
 from cluster.core.types import MS, Micros
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 # The shortest gap that counts as an outage. It is ten times as long as a healthy operation, but shorter than the
 # fastest election. It equals two heartbeat intervals in the "demo" timing profile.

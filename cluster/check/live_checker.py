@@ -19,7 +19,7 @@ from cluster.check.register.bounds import Bounds
 from cluster.check.register.configuration import Value
 from cluster.check.register.incremental_checker import IncrementalChecker
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, Violation
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 # A `LiveChecker` remembers at most this many violations. The same limit applies to keys with an unknown result.
 VIOLATIONS_MAX = 16

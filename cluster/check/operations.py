@@ -25,7 +25,7 @@ from cluster.check.formats.edn import edn_text
 from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, SkipReasons, extract_name
 from cluster.check.formats.order import is_in_order, sort_entries
 from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
-from cluster.telemetry.history_line import NOT_SWAPPED
+from cluster.telemetry.history.history_line import NOT_SWAPPED
 
 Position = int  # an entry's index in the sorted history, starting at 1
 NEVER = 1 << 62  # a position after every entry

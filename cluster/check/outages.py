@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from cluster.check.availability import IDLE_US, OUTAGE_MIN_US, GapMeter, Outage
 from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 
 # Clients commonly give up after a second, so a longer gap is an outage, however slow the other writes are.
 _SLOW_GAP_MAX_US: Final[Micros] = SECOND

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from cluster.check.outages import OutageMeter, Period
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.histories import client_of_process
-from cluster.telemetry.history_line import RESET_OPERATION, HistoryLine
-from cluster.telemetry.service_report import Periods, ServiceReport
+from cluster.telemetry.event_types.service_report import Periods, ServiceReport
+from cluster.telemetry.history.histories import client_of_process
+from cluster.telemetry.history.history_line import RESET_OPERATION, HistoryLine
 
 # A report repeats a period for this long, because a dashboard that falls behind skips some reports.
 _RECENT_US: Final[Micros] = 3 * SECOND

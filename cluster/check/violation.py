@@ -10,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.violations import ViolationDetail
+from cluster.telemetry.event_types.violations import ViolationDetail
 
 OK = "ok"
 VIOLATED = "violated"

@@ -7,11 +7,6 @@ from typing import Final
 
 # Module -> "Class.old_attribute" -> current attribute.
 MEMBERS: Final[dict[str, dict[str, str]]] = {
-    "cluster.backends.redis.client": {
-        "RedisClient.follow": "replicate_from",
-        "RedisClient.left_ms": "ttl_ms",
-        "RedisClient.primary": "is_primary",
-    },
     "cluster.check.once": {
         "OnceCount.strange": "unexpected",
     },
@@ -89,12 +84,12 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "cluster.core.ringstore.ring": {
         "MemberStatus.FILLED": "STREAMED",
     },
-    "cluster.telemetry.exits": {
+    "cluster.telemetry.event_types.exits": {
         "UnexpectedExit.by_itself": "crashed",
         "UnexpectedExit.how": "description",
         "UnexpectedExit.last_words": "log_tail",
     },
-    "cluster.telemetry.node_events": {
+    "cluster.telemetry.event_types.node_events": {
         "DiskStalled.since_us": "duration_us",
         "MembershipReported.committed": "is_committed",
         "NodeReady.committed": "commit_index",
@@ -107,7 +102,7 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "RumourLearned.teller": "sender",
         "SuspicionChanged.convicted": "is_suspected",
     },
-    "cluster.telemetry.supervisor_events": {
+    "cluster.telemetry.event_types.supervisor_events": {
         "AttachmentChanged.joined": "is_attached",
         "AttachmentChanged.seat": "client_name",
         "CheckStatusChanged.checked": "checked_count",
@@ -141,6 +136,11 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "NodeView.why": "reason",
         "PastFault.why": "reason",
     },
+    "scenarios.backends.redis.client": {
+        "RedisClient.follow": "replicate_from",
+        "RedisClient.left_ms": "ttl_ms",
+        "RedisClient.primary": "is_primary",
+    },
     "scenarios.catalog.listing": {
         "CatalogEntry.card": "spec",
         "CatalogEntry.wrong": "error",
@@ -159,15 +159,45 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "Measurement.cures": "is_fix",
         "Measurement.settings": "changes",
     },
-    "scenarios.election.election_storm.kvwriter": {
+    "scenarios.incidents.election.election_storm.kvwriter": {
         "Writer.work": "run",
     },
-    "scenarios.election.lock_leak_crash.holds": {
+    "scenarios.incidents.election.lock_leak_crash.holds": {
         "Holds.beat": "renew_lease",
         "Holds.drop": "release",
         "Holds.held": "held_units",
         "Holds.lives": "has_lease",
         "Holds.take": "acquire",
+    },
+    "scenarios.incidents.suppression.outbox_double_publish.outbox": {
+        "Outbox.ledger": "open_ledger",
+        "Outbox.mark": "mark_published",
+        "Outbox.pending": "unpublished_rows",
+    },
+    "scenarios.incidents.suppression.outbox_double_publish.stockkeeper": {
+        "Stock.take": "apply_event",
+    },
+    "scenarios.incidents.transactions._2pc_in_doubt.bank_database": {
+        "BankDatabase.entries": "read_log",
+        "BankDatabase.gave_up": "log_lock_timeout",
+        "BankDatabase.holder": "lock_holder",
+        "BankDatabase.in_doubt": "in_doubt_parts",
+        "BankDatabase.move": "transfer_locally",
+        "BankDatabase.refuse": "vote_no",
+        "BankDatabase.state": "transfer_state",
+        "BankDatabase.step": "apply_saga_step",
+        "BankDatabase.taken": "was_step_applied",
+    },
+    "scenarios.incidents.transactions._2pc_in_doubt.leadership": {
+        "LeaseLeadership.turn": "try_acquire_or_renew",
+    },
+    "scenarios.incidents.transactions.saga_no_compensation.bookings": {
+        "Bookings.ledger": "open_ledger",
+        "Bookings.refused": "rejected_count",
+        "Bookings.taken": "booked_count",
+    },
+    "scenarios.incidents.transactions.saga_no_compensation.saga": {
+        "Saga.at": "completed_steps",
     },
     "scenarios.kit.idempotency": {
         "SqlStore.keep_within": "keep_in_transaction",
@@ -322,36 +352,6 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "scenarios.spec.view": {
         "ColumnStage.says": "text",
     },
-    "scenarios.suppression.outbox_double_publish.outbox": {
-        "Outbox.ledger": "open_ledger",
-        "Outbox.mark": "mark_published",
-        "Outbox.pending": "unpublished_rows",
-    },
-    "scenarios.suppression.outbox_double_publish.stockkeeper": {
-        "Stock.take": "apply_event",
-    },
-    "scenarios.transactions._2pc_in_doubt.bank_database": {
-        "BankDatabase.entries": "read_log",
-        "BankDatabase.gave_up": "log_lock_timeout",
-        "BankDatabase.holder": "lock_holder",
-        "BankDatabase.in_doubt": "in_doubt_parts",
-        "BankDatabase.move": "transfer_locally",
-        "BankDatabase.refuse": "vote_no",
-        "BankDatabase.state": "transfer_state",
-        "BankDatabase.step": "apply_saga_step",
-        "BankDatabase.taken": "was_step_applied",
-    },
-    "scenarios.transactions._2pc_in_doubt.leadership": {
-        "LeaseLeadership.turn": "try_acquire_or_renew",
-    },
-    "scenarios.transactions.saga_no_compensation.bookings": {
-        "Bookings.ledger": "open_ledger",
-        "Bookings.refused": "rejected_count",
-        "Bookings.taken": "booked_count",
-    },
-    "scenarios.transactions.saga_no_compensation.saga": {
-        "Saga.at": "completed_steps",
-    },
     "scenarios.watch.run_view": {
         "Cell.known": "seen_values",
         "ObservedFault.landed_ns": "started_ns",
@@ -404,12 +404,15 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     "cluster.core.ringstore.ring": {
         "even_tokens": {"each": "tokens_per_node"},
     },
-    "scenarios.election.lock_leak_crash.holds": {
+    "scenarios.incidents.election.lock_leak_crash.holds": {
         "Holds.has_lease": {"life": "worker_id"},
         "Holds.renew_lease": {"life": "worker_id"},
     },
-    "scenarios.election.lock_leak_crash.reaper": {
+    "scenarios.incidents.election.lock_leak_crash.reaper": {
         "Reaper.__init__": {"life": "worker_id", "alive_ms": "lease_ms"},
+    },
+    "scenarios.incidents.transactions._2pc_in_doubt.leadership": {
+        "LeaseLeadership.__init__": {"tell": "on_elected"},
     },
     "scenarios.kit.bus": {
         "open_bus": {"acks_itself": "auto_ack"},
@@ -445,8 +448,5 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     },
     "scenarios.kit.traffic": {
         "Traffic.send_steadily": {"parts": "pipelines", "lasts_ms": "duration_ms"},
-    },
-    "scenarios.transactions._2pc_in_doubt.leadership": {
-        "LeaseLeadership.__init__": {"tell": "on_elected"},
     },
 }

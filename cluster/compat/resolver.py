@@ -1,6 +1,6 @@
 """Finds the current object for a module, function or class name from an earlier release.
 
-For example, the old name `cluster.backends.etcd.port.Wrote` resolves to the class that is now called `PutResult`. The
+For example, the old name `scenarios.backends.etcd.port.Wrote` resolves to the class that is now called `PutResult`. The
 import hooks in `cluster.compat` call this module when a normal lookup has failed. The old names are listed in
 `cluster.compat.table`, under *keys* of the form "module:name".
 

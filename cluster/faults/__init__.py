@@ -1,7 +1,7 @@
 """Active faults: the table that tracks each fault's owner and deadline, and the fault plan that nodes apply.
 
 The *fault plan* is the versioned combination of all active link, clock and disk faults.
-`cluster/telemetry/script/fault_lifecycle.py` begins and ends the faults in every runtime.
+`cluster/scripts/fault_lifecycle.py` begins and ends the faults in every runtime.
 
 A new fault that drops, copies or delays messages needs two files. These steps add `spike T 10%`, which delays that
 share of the messages by 700 ms. `tests/e2e/test_fault_recipe.py` applies them as written, and runs the result.
@@ -49,8 +49,8 @@ Other faults need more:
   larger of two overlapping values applies. If the last argument is a time, set `ends_with_time`, or it is read as the
   fault's duration. Use every argument in `example`: `tests/cluster/commands/test_verbs.py` checks that `canonical`
   keeps them. If the fault is random, either make these arguments optional or generate them in
-  `cluster/sim/schedule.py` and `cluster/external/sim/plan.py`.
-- A change to a message's body: follow `corrupt` in `cluster/external/maelstrom/network.py`.
+  `cluster/sim/faults/schedule.py` and `cluster/systems/sim/plan.py`.
+- A change to a message's body: follow `corrupt` in `cluster/systems/maelstrom/network.py`.
 - A clock or disk fault: add its command to `Fault` in `cluster/commands/model.py`, its field to `NodeFault`, and its
   case to `cluster/faults/fault_table.py`. Apply it wherever `skew_us` or `disk_delay_us` is read, and declare only
   those runtimes in `labs` and `simulated_in`.

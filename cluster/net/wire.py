@@ -30,7 +30,7 @@ from cluster.core.types import DATAGRAM_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES, Codec
 from cluster.telemetry.control import ControlMessage, EventBatch, HistoryBatch
 from cluster.telemetry.events import Event
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 WIRE_VERSION = 1
 TAG_BYTES = 16

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.node_events import STALL_MIN_US, ProcessDelayed
+from cluster.telemetry.event_types.node_events import STALL_MIN_US, ProcessDelayed
 
 _SAMPLE_INTERVAL_S = 0.1
 

@@ -11,13 +11,13 @@ from copy import copy
 import msgspec
 
 from cluster.check.violation import Violation
+from cluster.reports.skips import Skips
+from cluster.scripts.expectation import CHECK_NAME as EXPECTATIONS
+from cluster.scripts.results import LineResult
+from cluster.sim.checking.run_checker import RunListener, ViolationFound
 from cluster.sim.counters import RunCounters
-from cluster.sim.run_checker import RunListener, ViolationFound
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
-from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
-from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.skips import Skips
 
 _STEPS_BETWEEN_CHECKS = 20
 

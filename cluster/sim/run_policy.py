@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.causes.debug_commands import LabCommand
 from cluster.commands import display_command, model
 from cluster.commands.command import BaseCommand
 from cluster.commands.script import parse_script, parse_script_lines
@@ -18,11 +17,12 @@ from cluster.core.gossip.deltas import DELTA_HEAD_BYTES_MAX
 from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, SECOND, Micros
+from cluster.debugger.debug_commands import LabCommand
+from cluster.scripts.schedule import executed_command
+from cluster.sim.debugging.overrides import RunLater, parse_override
 from cluster.sim.environment import SimEnvironment, mentions_clock_fault
-from cluster.sim.overrides import RunLater, parse_override
 from cluster.sim.rng import SeededRng
 from cluster.sim.setup import Setup, StagedSetup, runs_gossip_checks
-from cluster.telemetry.script.schedule import executed_command
 
 # A run that does not depend on gossip saves steps by gossiping rarely, with a failure detector that is scaled to match.
 _SLOW_GOSSIP_INTERVAL_US: Micros = SECOND

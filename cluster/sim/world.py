@@ -18,29 +18,29 @@ from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, InvariantViolation
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.faults.fault_table import FaultTable
-from cluster.sim.clients import Client
+from cluster.sim.checking.gossip_checker import GossipChecker
+from cluster.sim.checking.run_checker import RunChecker, RunListener, ViolationFound, combine_listeners
+from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.environment import SimEnvironment, sample_environment
-from cluster.sim.fault_injector import FaultInjector
-from cluster.sim.gossip_checker import GossipChecker
-from cluster.sim.host import Host
-from cluster.sim.hot_keys import HotKeyChooser
-from cluster.sim.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
-from cluster.sim.lab_clients import LabClient
-from cluster.sim.network import Link
+from cluster.sim.faults.fault_injector import FaultInjector
+from cluster.sim.faults.schedule_run import ScheduleRun
+from cluster.sim.faults.tuner import Tuner
+from cluster.sim.machines.host import Host
+from cluster.sim.machines.network import Link
 from cluster.sim.reenactment.steered_host import SteeredHost
 from cluster.sim.reenactment.steered_link import SteeredLink
 from cluster.sim.reenactment.steered_script import SteeredScriptRun
 from cluster.sim.rng import SeededRng
-from cluster.sim.run_checker import RunChecker, RunListener, ViolationFound, combine_listeners
 from cluster.sim.run_policy import build_policy
-from cluster.sim.schedule_run import ScheduleRun
-from cluster.sim.script_clients import SteadyWriter
-from cluster.sim.script_revision_1 import Revision1ScriptRun
-from cluster.sim.script_run import ScriptRun
+from cluster.sim.scripting.script_revision_1 import Revision1ScriptRun
+from cluster.sim.scripting.script_run import ScriptRun
 from cluster.sim.setup import Setup
 from cluster.sim.trace_hash import TraceHasher
-from cluster.sim.tuner import Tuner
-from cluster.sim.turn_recorder import TurnRecorder
+from cluster.sim.workload.clients import Client
+from cluster.sim.workload.hot_keys import HotKeyChooser
+from cluster.sim.workload.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
+from cluster.sim.workload.lab_clients import LabClient
+from cluster.sim.workload.script_clients import SteadyWriter
 from cluster.telemetry.events import (
     Event,
     FaultBegan,

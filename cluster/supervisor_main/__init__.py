@@ -1,1 +1,1 @@
-"""The supervisor's entry point. It runs a built-in lab (`cluster.supervisor`) or a user's (`cluster.external.lab`)."""
+"""The supervisor's entry point, for a built-in lab (`cluster.lab.supervisor`) or a user's (`cluster.systems.live`)."""

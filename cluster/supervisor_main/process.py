@@ -32,6 +32,19 @@ from cluster.clock import lab_clock
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, ProtocolError, UsageError
+from cluster.lab.session.startup import STARTUP_RESPONSE, read_spec
+from cluster.lab.supervisor import data_dir, startup
+from cluster.lab.supervisor.attach import LabAttachServer
+from cluster.lab.supervisor.checkers import drain_sockets
+from cluster.lab.supervisor.collector import Collector
+from cluster.lab.supervisor.debugging import DebugRelay, handle_debug_request
+from cluster.lab.supervisor.event_hub import EventHub
+from cluster.lab.supervisor.executor import CommandExecutor
+from cluster.lab.supervisor.lab import Lab
+from cluster.lab.supervisor.launcher import LabResources
+from cluster.lab.supervisor.output_files import OutputFiles
+from cluster.lab.supervisor.profiles import check_spec, voters_of
+from cluster.lab.supervisor.shutdown import end_lab
 from cluster.processes import ports, rundir
 from cluster.processes.accounts import create_shared_dir
 from cluster.processes.limits import THREADS_PER_NODE, check_limits, describe_limit_error
@@ -40,21 +53,8 @@ from cluster.processes.scheduling_delay import sleep_and_measure_delay
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.garbage_collection import imports_without_gc
 from cluster.runtime.standard_streams import install_lossy_stderr
-from cluster.session.startup import STARTUP_RESPONSE, read_spec
-from cluster.supervisor import data_dir, startup
-from cluster.supervisor.attach import LabAttachServer
-from cluster.supervisor.checkers import drain_sockets
-from cluster.supervisor.collector import Collector
-from cluster.supervisor.debugging import DebugRelay, handle_debug_request
-from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.executor import CommandExecutor
-from cluster.supervisor.lab import Lab
-from cluster.supervisor.launcher import LabResources
-from cluster.supervisor.output_files import OutputFiles
-from cluster.supervisor.profiles import check_spec, voters_of
-from cluster.supervisor.shutdown import end_lab
+from cluster.telemetry.event_types.servers import count_ports
 from cluster.telemetry.events import SupervisorTick
-from cluster.telemetry.servers import count_ports
 from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
 from cluster.text.phrases import format_count
 
@@ -208,8 +208,8 @@ async def _serve(
         start = partial(_start_built_in_lab, lab)
     else:
         with imports_without_gc():
-            from cluster.external.lab.executor import UserNodeExecutor  # a built-in lab starts faster without these
-            from cluster.external.lab.lab import UserNodeLab
+            from cluster.systems.live.executor import UserNodeExecutor  # a built-in lab starts faster without these
+            from cluster.systems.live.lab import UserNodeLab
 
         lab = UserNodeLab(
             spec, resources, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end

@@ -18,7 +18,7 @@ from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import Event, NodeEvent, ProcessDelayed
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.view import ClusterView
 
 # ---- first frame of a connection ----------------------------------------------------------------------------------

@@ -1,7 +1,7 @@
 """The reducer that builds a `ClusterView`, the lab state behind every screen, from events: `fold(view, event) -> view`.
 
 Each `_on_*` function returns the view after one type of event: `_on_fault_began` handles `FaultBegan`. To ignore
-an event, it returns the same object. `cluster.telemetry.event_log` then adds the event's log line, if any, and
+an event, it returns the same object. `cluster.telemetry.reducers.event_log` then adds the event's log line, if any, and
 `cluster.telemetry.run_story` places the event under its cause.
 
 Invariants:
@@ -18,29 +18,36 @@ from typing import Any
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId, Role
-from cluster.telemetry import events, reported_state, rumours, traffic
-from cluster.telemetry.bounded import keep_newest
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.event_log import with_log_line
-from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, displayed_process_state, with_clock_pace
-from cluster.telemetry.heartbeat_reports import with_heartbeat_report
+from cluster.telemetry import events
+from cluster.telemetry.event_types import reported_state, traffic
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.supervisor_events import STARTED_BY_RESET
 from cluster.telemetry.impact.builder import with_evicted_entries, with_interval, with_older_fault
 from cluster.telemetry.impact.suspected import with_suspicion_history
-from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, record_resignation
-from cluster.telemetry.log_entries import with_reported_log, with_truncation
-from cluster.telemetry.outages import with_connectivity, with_process_change
-from cluster.telemetry.overload import explain_resignation, with_scheduling_delay, with_unexplained_election
-from cluster.telemetry.own_clock import with_clock_changes
-from cluster.telemetry.partition_sides import apply_sides
-from cluster.telemetry.presence import apply_client_change
-from cluster.telemetry.request_groups import with_requests, with_strike
-from cluster.telemetry.roster import current_members
+from cluster.telemetry.queries.outages import with_connectivity, with_process_change
+from cluster.telemetry.queries.own_clock import with_clock_changes
+from cluster.telemetry.queries.roster import current_members
+from cluster.telemetry.reducers import rumours
+from cluster.telemetry.reducers.bounded import keep_newest
+from cluster.telemetry.reducers.event_log import with_log_line
+from cluster.telemetry.reducers.freeze import (
+    apply_freeze_change,
+    apply_pause_change,
+    displayed_process_state,
+    with_clock_pace,
+)
+from cluster.telemetry.reducers.heartbeat_reports import with_heartbeat_report
+from cluster.telemetry.reducers.leader_terms import begin_leader_term, end_leader_terms, record_resignation
+from cluster.telemetry.reducers.log_entries import with_reported_log, with_truncation
+from cluster.telemetry.reducers.overload import explain_resignation, with_scheduling_delay, with_unexplained_election
+from cluster.telemetry.reducers.partition_sides import apply_sides
+from cluster.telemetry.reducers.presence import apply_client_change
+from cluster.telemetry.reducers.request_groups import with_requests, with_strike
+from cluster.telemetry.reducers.series import with_new_sample
+from cluster.telemetry.reducers.spreads import fold_spreads
+from cluster.telemetry.reducers.suspicions import classify_suspicion, with_alarm, with_shadow_alarm
+from cluster.telemetry.reducers.traffic_view import fold_traffic
 from cluster.telemetry.run_story.builder import with_story
-from cluster.telemetry.series import with_new_sample
-from cluster.telemetry.spreads import fold_spreads
-from cluster.telemetry.supervisor_events import STARTED_BY_RESET
-from cluster.telemetry.suspicions import classify_suspicion, with_alarm, with_shadow_alarm
-from cluster.telemetry.traffic_view import fold_traffic
 from cluster.telemetry.view import (
     CHECKS_MAX,
     EXITS_MAX,

@@ -19,13 +19,13 @@ from msgspec.structs import asdict, replace
 from cluster.commands.script import ScriptLine
 from cluster.server_file.log_secrets import LogMasker, mask_output
 from cluster.server_file.passwords import MASK, is_ordinary, mask_passwords, mask_sentence
-from cluster.telemetry.check_output import Excerpt
+from cluster.telemetry.event_types.check_output import Excerpt
+from cluster.telemetry.event_types.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
+from cluster.telemetry.event_types.servers import ServerInfo
+from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX, MessagesLogged, RequestsLogged, StderrLine
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.log_lines import LINE_CHARS_MAX
-from cluster.telemetry.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
-from cluster.telemetry.servers import ServerInfo
-from cluster.telemetry.traffic import STDERR_CHARS_MAX, MessagesLogged, RequestsLogged, StderrLine
+from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
 
 T = TypeVar("T")
 

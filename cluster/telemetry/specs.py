@@ -14,7 +14,7 @@ from cluster.core.policy import ClientPolicy, Policy
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.activity import Baseline
+from cluster.telemetry.applications.activity import Baseline
 
 
 class NodeSpec(msgspec.Struct, frozen=True):
@@ -130,11 +130,11 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     workload_rate: float = 40.0  # operations per second of all clients together
     clients: int = 4
     run_base: str = ""  # where run directories are made; "": the user's runtime directory
-    preloads: tuple[str, ...] = ("cluster.node.process", "cluster.workload.process")  # imported before forking
+    preloads: tuple[str, ...] = ("cluster.lab.node.process", "cluster.lab.workload.process")  # imported before forking
     # Record the debugger's trace from startup, as the command `messages on` does.
     tracing: bool = msgspec.field(default=False, name="turns")
-    node_entry: str = "cluster.node.process:run"
-    client_entry: str = "cluster.workload.process:run"
+    node_entry: str = "cluster.lab.node.process:run"
+    client_entry: str = "cluster.lab.workload.process:run"
     tuning: tuple[tuple[str, str], ...] = ()  # the (parameter, value) pairs of `--set`, applied after the profile
     # Run a user's nodes, named in `node_names`, instead of the built-in ones.
     user_nodes: UserNodeOptions | None = msgspec.field(default=None, name="own")

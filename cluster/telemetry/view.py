@@ -20,7 +20,9 @@ from cluster.commands.dialect import LAB, USER_NODE_LAB, Dialect
 from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.servers import ServerInfo, build_server_dialect
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 from cluster.telemetry.events import (
     AckedWritesVerified,
     CheckStatusChanged,
@@ -39,11 +41,9 @@ from cluster.telemetry.events import (
     VoteReported,
 )
 from cluster.telemetry.impact.model import Impact, SuspicionHistory
-from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.reducers.log_lines import LogLine
+from cluster.telemetry.reducers.traffic_view import TrafficView
 from cluster.telemetry.run_story.model import Story
-from cluster.telemetry.servers import ServerInfo, build_server_dialect
-from cluster.telemetry.traffic import KIND_USER_NODES
-from cluster.telemetry.traffic_view import TrafficView
 
 SAMPLES_MAX = 240  # two minutes of samples
 SAMPLE_INTERVAL_US: Micros = 500_000

@@ -11,7 +11,7 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.backends.redis.client import RedisClient
+from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 

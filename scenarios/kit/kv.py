@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from cluster.backends.etcd.interface import Kv
-from cluster.backends.etcd.open_client import open_urls
-from cluster.backends.etcd.raft_client import ATTEMPT_MS
+from scenarios.backends.etcd.interface import Kv
+from scenarios.backends.etcd.open_client import open_urls
+from scenarios.backends.etcd.raft_client import ATTEMPT_MS
 from scenarios.kit.process import Process
 
 

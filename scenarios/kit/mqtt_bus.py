@@ -9,8 +9,8 @@ import asyncio
 from contextlib import suppress
 from typing import Any, Self
 
-from cluster.backends.mqtt.client import MqttClient
 from cluster.core.errors import EnvironmentFailed
+from scenarios.backends.mqtt.client import MqttClient
 from scenarios.kit.delivery import Delivery, decode, encode
 
 DISCONNECT_TIMEOUT_S = 0.5

@@ -26,9 +26,9 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UsageError, innermost_error
+from cluster.lab.workload.run_clock import loop_with_lab_clock, wall_us
 from cluster.net.connection import FramedConnection
 from cluster.processes.zygote import EXIT_CRASHED
-from cluster.workload.run_clock import loop_with_lab_clock, wall_us
 from scenarios.kit.failpoint import Failpoints
 from scenarios.kit.history import History
 from scenarios.packs.importer import directory_of, qualify_process_module

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Any, Self
 
-from cluster.backends.redis.streams import Entry, StreamClient
+from scenarios.backends.redis.streams import Entry, StreamClient
 from scenarios.kit.delivery import Delivery, decode, encode
 
 

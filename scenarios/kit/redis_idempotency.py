@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.backends.redis.client import RedisClient
+from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.idempotency import StoredResult
 
 _SET_WITH_TTL = "return redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2])"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Self
 
-from cluster.backends.redis.client import RedisClient
+from scenarios.backends.redis.client import RedisClient
 
 # Resets the TTL. ARGV: owner, new TTL in milliseconds. Returns 0 if that owner does not hold the key.
 EXTEND = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end return 0"

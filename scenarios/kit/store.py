@@ -12,12 +12,12 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 
-from cluster.backends.ringstore.client import StoreClient
 from cluster.core.ringstore.cells import newest_stamp
 from cluster.core.ringstore.messages import Read, Reply, RingRequest, Write
 from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.timestamps import WALL, TimestampGenerator
 from cluster.core.types import MS
+from scenarios.backends.ringstore.client import StoreClient
 from scenarios.kit.process import Process
 
 RING_TIMEOUT_US = 500 * MS  # the timeout of each ring request in `primary_replica`

@@ -20,7 +20,7 @@ from typing import Any
 
 import msgspec
 
-from cluster.backends.ringstore.rowfile import read_removals, read_rows
+from scenarios.backends.ringstore.rowfile import read_removals, read_rows
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.record_writer import now_ns

@@ -10,10 +10,10 @@ from __future__ import annotations
 import importlib.util
 from collections.abc import Mapping
 
-from cluster.backends.address import parse_urls
-from cluster.backends.group import INSTALLED_PROGRAMS, load_backend_kind
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.backends.address import parse_urls
+from scenarios.backends.group import INSTALLED_PROGRAMS, load_backend_kind
 from scenarios.spec.backends import Backend
 
 # Backend name -> the values of its `--backend` option: URLs, or one program name.

@@ -14,10 +14,10 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Mapping
 
-from cluster.backends.etcd.policy import lease_ms
-from cluster.backends.group import INSTALLED_PROGRAMS
-from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.backends.etcd.policy import lease_ms
+from scenarios.backends.group import INSTALLED_PROGRAMS
+from scenarios.backends.probe import ProbeRequest, probe_backends
 from scenarios.run.backend_overrides import BackendOverrides, check_packages, substitute_program
 from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options

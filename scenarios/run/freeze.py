@@ -16,7 +16,7 @@ from collections.abc import Callable
 
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
-from cluster.workload.run_clock import install_clock
+from cluster.lab.workload.run_clock import install_clock
 from scenarios.faults.processes import ProcessFaults
 from scenarios.run.processes import Processes
 from scenarios.run.servers import Servers

@@ -24,11 +24,11 @@ from pathlib import Path
 import msgspec
 
 from cluster.clock.lab_clock import LabClock
+from cluster.lab.workload.run_clock import now_us
 from cluster.net.connection import FramedConnection
 from cluster.processes.exits import signal_name
 from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
-from cluster.workload.run_clock import now_us
 from scenarios.process_messages import PROCESS_CODEC, RUNNER_CODEC, Finish, Hello, ProcessMessage, RunnerMessage
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records.outcome import UnexpectedExit

@@ -20,10 +20,10 @@ from urllib.parse import SplitResult, urlsplit
 
 import msgspec
 
-from cluster.backends.address import ETCD, MQTT, REDIS
-from cluster.backends.group import pid_file
 from cluster.core.errors import UsageError
 from cluster.processes import ports
+from scenarios.backends.address import ETCD, MQTT, REDIS
+from scenarios.backends.group import pid_file
 from scenarios.process_messages import RunnerMessage, SetLinkRules
 from scenarios.records import RunParams
 from scenarios.run.servers import UrlsByBackend

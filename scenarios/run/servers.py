@@ -1,6 +1,6 @@
 """Prepares and controls the backend servers of one incident run, such as Redis or a built-in Raft cluster.
 
-The servers of one backend form a `Group` (`cluster.backends.group`), which holds everything specific to their kind.
+The servers of one backend form a `Group` (`scenarios.backends.group`), which holds everything specific to their kind.
 
 This module allocates the servers' ports and directories, but leaves starting their processes to the caller. A backend
 that the user replaces with external servers (`--backend`) has URLs but no group.
@@ -14,12 +14,12 @@ from contextlib import ExitStack
 from itertools import islice
 from pathlib import Path
 
-from cluster.backends.group import Group, GroupSpec, Launch, Trace, load_backend_kind
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from cluster.processes.zygote import Report
+from scenarios.backends.group import Group, GroupSpec, Launch, Trace, load_backend_kind
 from scenarios.records import RunParams
 from scenarios.run.backend_overrides import BackendOverrides, check_packages, substitute_program
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options

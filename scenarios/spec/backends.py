@@ -13,10 +13,10 @@ from typing import Any, Literal
 
 import msgspec
 
-from cluster.backends.etcd.policy import build_policy as build_raft_policy
-from cluster.backends.ringstore.policy import build_policy as build_store_policy
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
+from scenarios.backends.etcd.policy import build_policy as build_raft_policy
+from scenarios.backends.ringstore.policy import build_policy as build_store_policy
 from scenarios.spec.parts import NAME, unknown_setting_error
 
 COUNT_MAX = 9  # servers per backend
@@ -31,8 +31,8 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         description: What the incident uses the backend for.
         when: A condition, "SETTING=VALUE". The backend is started only if it holds.
         policy: Options of a built-in cluster: the Raft policy fields for `etcd`, or those in
-            `cluster/backends/ringstore/policy.py`. A value of the form `$NAME` is replaced by the setting NAME. If that
-            setting changes during a run, the cluster is updated.
+            `scenarios/backends/ringstore/policy.py`. A value of the form `$NAME` is replaced by the setting NAME. If
+            that setting changes during a run, the cluster is updated.
         timers_ms: Timers of a built-in cluster. A value may be `$NAME`, as in `policy`. Like the other durations in the
             spec, the timers are multiplied by the run's time scale. The keys for `etcd` are `heartbeat` (the interval),
             `election` (the minimum election timeout), `spread` (the maximum election timeout minus the minimum) and

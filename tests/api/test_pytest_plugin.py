@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.session.playback import Recording
+from cluster.lab.session.playback import Recording
 from tests.api.projects import CHECKOUT, assert_nothing_left
 
 pytestmark = pytest.mark.processes

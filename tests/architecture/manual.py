@@ -24,9 +24,9 @@ from cluster.commands.verbs.user_node_tables import MESSAGE_NODE_VERBS, SERVER_V
 from cluster.commands.verbs.user_nodes import DUPLICATE_MESSAGE_VERB
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.types import FRAME_BYTES_MAX
-from cluster.sim import flight_recorder
-from cluster.sim.repro import REPRO_BYTES_MAX
-from cluster.telemetry.check_names import DISPLAY_NAMES
+from cluster.sim.repros import flight_recorder
+from cluster.sim.repros.repro import REPRO_BYTES_MAX
+from cluster.telemetry.display.check_names import DISPLAY_NAMES
 from cluster.telemetry.verdict import Verdict
 from cluster.text import input_limits as limits
 from scenarios.catalog import load_specs

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
-from cluster.sim.branch import Branch
+from cluster.sim.debugging.branch import Branch
+from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
-from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.turns import ExternalEvent
+from cluster.telemetry.tracing.turns import ExternalEvent
 
 FIRST_FAULT_MS = 1_000  # the failure detectors have left their startup grace period by then
 SETTLE_US = 1_500 * MS  # after the last fault, this is enough for several elections

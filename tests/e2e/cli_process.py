@@ -13,10 +13,10 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+from cluster.lab.session.live import LiveSession
 from cluster.processes import rundir
-from cluster.session.live import LiveSession
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher, children_of, parent_of, state_of
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher, children_of, parent_of, state_of
 
 ROOT = Path(__file__).resolve().parents[2]
 FAULT_SCRIPT = "at 0 cut leader | rest\nat 0 pause n2 60s\n"

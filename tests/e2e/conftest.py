@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import Labs
+from tests.cluster.lab.supervisor.labs import Labs
 from tests.e2e.small_disk import SmallDisk
 
 

@@ -14,8 +14,8 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import InvariantViolation
-from cluster.node import process
-from cluster.session.live import LiveSession
+from cluster.lab.node import process
+from cluster.lab.session.live import LiveSession
 from cluster.telemetry.specs import LabSpec
 from tui.cli import run as command_line
 from tui.cli.lab import headless

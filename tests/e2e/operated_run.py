@@ -7,8 +7,8 @@ import subprocess
 import sys
 import tempfile
 
-from cluster.session.live import LiveSession
-from tests.cluster.supervisor.labs import DEADLINE_S, Listener
+from cluster.lab.session.live import LiveSession
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener
 from tests.e2e.cli_process import environment, wait_for_run_dir
 
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cluster.processes import rundir
-from tests.cluster.supervisor.labs import DEADLINE_S, parent_of
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, parent_of
 from tests.e2e.cli_process import ROOT
 from tests.programs import require
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.cluster.sweep.test_dask_engine import farm
+from tests.cluster.sim.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import ROOT, environment, faultline
 from tests.programs import needs
 from tui.cli import run as run_in_process

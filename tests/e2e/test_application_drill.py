@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 import cluster
-from scenarios.drill.servers.definition import Setup, load_server_drill
+from scenarios.drill.servers.loading.definition import Setup, load_server_drill
 from scenarios.drill.servers.own.baseline import measure_baseline
 from scenarios.drill.servers.own.calls import Kind, Route
-from tests.cluster.supervisor.labs import ProcessWatcher, parent_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, parent_of
 from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
 from tests.e2e.test_drill_resume import descendants
 from tests.programs import needs

@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from cluster.session.recording import Recording
+from cluster.lab.session.recording import Recording
 from tests.e2e import cli_process
 from tests.marks import slow_except
 from tests.programs import needs

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import faultline
-from cluster.telemetry.traffic import PHASE_FAILED
+from cluster.telemetry.event_types.traffic import PHASE_FAILED
 from tests.e2e.shop import check_table, describe_shop
 from tests.e2e.test_servers import finish, start_text
 from tests.programs import require

@@ -16,15 +16,15 @@ from unittest import mock
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.session.journal import CURRENT_HEADER, Journal
-from cluster.talks.live import open_performance
-from cluster.talks.loading import load_talk
-from cluster.talks.recorded import recording_path
+from cluster.lab.session.journal import CURRENT_HEADER, Journal
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.specs import LabSpec
 from scenarios.catalog import load_incident
+from scenarios.talks.live import open_performance
+from scenarios.talks.loading import load_talk
+from scenarios.talks.recorded import recording_path
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
-from tests.cluster.supervisor.labs import Labs
+from tests.cluster.lab.supervisor.labs import Labs
 from tests.e2e.cli_process import environment, faultline
 from tests.e2e.small_disk import SmallDisk
 from tests.linux import needs_linux

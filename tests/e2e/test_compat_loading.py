@@ -67,7 +67,7 @@ def test_headless_lab_does_not_load_the_table(runtime, search_path, tmp_path):
     done = faultline(runtime, "live", "--headless", "-n", "3", "--for", "1s", PYTHONPATH=search_path)
     assert done.returncode == 0, done.stderr
     imported = read_imports(tmp_path)
-    assert "cluster.node.process" in imported
+    assert "cluster.lab.node.process" in imported
     assert "tui.cli.dashboard" not in imported
     assert imported & LAZY_MODULES == set()
 

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
+from cluster.lab.session.journal import Journal
 from cluster.runtime import native
-from cluster.session.journal import Journal
 from tests.cluster.sim.reenactment.live_runs import play
 from tests.programs import needs
 from tests.released.json_keys import assert_keeps_keys

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import DEADLINE_S
+from tests.cluster.lab.supervisor.labs import DEADLINE_S
 from tests.e2e.cli_process import ROOT, environment
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import Terminal

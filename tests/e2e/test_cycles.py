@@ -8,7 +8,7 @@ import os
 import pytest
 
 from cluster.telemetry.specs import LabSpec
-from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, parent_of
+from tests.cluster.lab.supervisor.labs import Labs, ProcessWatcher, children_of, parent_of
 from tests.e2e.cli_process import sockets_of
 from tests.linux import needs_linux
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from cluster.storage import segment_files, wal
-from tests.cluster.node import disks
-from tests.cluster.node.disks import record_offsets, zero_from
+from tests.cluster.lab.node import disks
+from tests.cluster.lab.node.disks import record_offsets, zero_from
 from tests.e2e.cli_process import faultline
 
 pytestmark = [pytest.mark.processes]

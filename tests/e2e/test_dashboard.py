@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.e2e.terminal import Terminal
 from tests.marks import slow_except
 from tests.programs import needs

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.sim.repro import build_repro, encode_repro
+from cluster.sim.repros.repro import build_repro, encode_repro
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from tests.e2e.terminal import Terminal

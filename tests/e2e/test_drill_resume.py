@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import ProcessWatcher, children_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of
 from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
 from tests.marks import slow_except
 from tests.programs import needs

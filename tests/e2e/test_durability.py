@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster.session.live import LiveSession, LostSupervisor
+from cluster.lab.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener, ProcessWatcher, children_of, parent_of
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, Labs, Listener, ProcessWatcher, children_of, parent_of
 
 pytestmark = pytest.mark.processes
 

@@ -6,10 +6,10 @@ import msgspec
 import pytest
 
 from cluster.core.types import NodeId
-from cluster.supervisor.profiles import policy_of
+from cluster.lab.supervisor.profiles import policy_of
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.labs import Labs, standing
+from tests.cluster.lab.supervisor.labs import Labs, standing
 from tests.e2e.small_disk import SmallDisk
 
 pytestmark = pytest.mark.processes

@@ -12,8 +12,8 @@ import pytest
 from cluster.core.kv.ops import Put, encode_command
 from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
-from cluster.node.segments import SegmentedLog
-from cluster.session.journal import Journal
+from cluster.lab.node.segments import SegmentedLog
+from cluster.lab.session.journal import Journal
 from scenarios.catalog import load_incident
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.cluster.telemetry.sample_events import opened

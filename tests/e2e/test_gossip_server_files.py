@@ -7,9 +7,9 @@ import json
 
 import pytest
 
-from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.traffic import PHASE_RUNNING
-from tests.cluster.supervisor.labs import DEADLINE_S
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING
+from cluster.telemetry.queries.roster import find_running_leader
+from tests.cluster.lab.supervisor.labs import DEADLINE_S
 from tests.e2e import cli_process
 from tests.e2e.operated_run import run_own, wait_for_successes
 from tests.e2e.test_servers import finish, list_failed_checks, start

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.e2e.terminal import Terminal
 from tests.linux import needs_linux
 from tests.marks import slow_except

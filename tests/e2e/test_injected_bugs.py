@@ -16,8 +16,8 @@ import msgspec
 import pytest
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
-from cluster.session.live import LiveSession
-from tests.cluster.supervisor.labs import Listener, standing
+from cluster.lab.session.live import LiveSession
+from tests.cluster.lab.supervisor.labs import Listener, standing
 from tests.e2e.test_unexpected_exits import held
 
 pytestmark = pytest.mark.processes

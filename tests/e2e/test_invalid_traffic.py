@@ -16,8 +16,8 @@ from cluster.net import wire
 from cluster.processes import rundir
 from cluster.telemetry.control import Hello, SubmitCommand
 from cluster.telemetry.events import ClockGap, DiskStalled, NodeWarning, ProcessChanged
-from cluster.telemetry.roster import find_running_leader
-from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener
+from cluster.telemetry.queries.roster import find_running_leader
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, Labs, Listener
 from tests.linux import needs_linux
 
 pytestmark = pytest.mark.processes

@@ -10,11 +10,11 @@ import sys
 
 import pytest
 
-from cluster.external.application.evidence import SUCCESSES_MIN
-from cluster.external.sim.driver import run_program
-from cluster.external.sim.plan import build_plan, choose_setup
-from cluster.external.sim.run.state_options import parse_state_options
-from cluster.external.sim.search.sweep import open_program
+from cluster.systems.application.evidence import SUCCESSES_MIN
+from cluster.systems.sim.driver import run_program
+from cluster.systems.sim.plan import build_plan, choose_setup
+from cluster.systems.sim.run.state_options import parse_state_options
+from cluster.systems.sim.search.sweep import open_program
 from cluster.telemetry.specs import UserNodeOptions
 from tui.cli.own.examples import EXAMPLES_DIR, copy_examples
 

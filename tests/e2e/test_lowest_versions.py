@@ -17,7 +17,7 @@ import pytest
 from cluster import __version__
 from cluster.runtime import native
 from tests.bootstrap.test_locks import CHECKOUT
-from tests.cluster.sweep.test_dask_engine import Farm
+from tests.cluster.sim.sweep.test_dask_engine import Farm
 from tests.e2e.terminal import Terminal
 from tests.installations import EXTRAS, PACKAGES, build_wheel, install_wheel
 from tests.marks import slow_except

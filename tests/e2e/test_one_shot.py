@@ -10,9 +10,9 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.cluster.backends.servers import redis_server
 from tests.e2e.cli_process import environment, faultline
 from tests.programs import needs
+from tests.scenarios.backends.servers import redis_server
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
 

@@ -5,7 +5,7 @@ from contextlib import closing
 import pytest
 
 from cluster.core.types import SECOND
-from cluster.session.recording import Recording
+from cluster.lab.session.recording import Recording
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
 from cluster.text.durations import format_duration

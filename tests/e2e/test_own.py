@@ -17,11 +17,11 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
+from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import NodeWarning
-from cluster.telemetry.traffic import TrafficCounted
-from tests.cluster.external.router import tiny_node
-from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
+from tests.cluster.systems.router import tiny_node
 from tests.e2e import cli_process
 from tests.e2e.operated_run import run_own, until_successes, wait_for_successes
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.session.playback import Playback
+from cluster.lab.session.playback import Playback
 from tests.e2e.operated_run import run_own, until_successes
 from tests.tui.modes.own.test_app import User
 from tui.app import FaultlineApp

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from cluster.session.recorded_trace import load_observed_run
-from cluster.session.recording import Recording
-from tests.cluster.causes.own.verifier import RawRun
-from tests.cluster.external.router import tiny_node
+from cluster.lab.session.recorded_trace import load_observed_run
+from cluster.lab.session.recording import Recording
+from tests.cluster.debugger.systems.verifier import RawRun
+from tests.cluster.systems.router import tiny_node
 from tests.e2e import cli_process
 from tests.e2e.operated_run import run_own, wait_for_successes
 

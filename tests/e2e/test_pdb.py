@@ -8,7 +8,7 @@ import sys
 import psutil
 import pytest
 
-from tests.cluster.supervisor.labs import ProcessWatcher
+from tests.cluster.lab.supervisor.labs import ProcessWatcher
 from tests.e2e.cli_process import faultline
 from tests.e2e.terminal import Terminal
 from tests.programs import needs

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from cluster.processes.environment import server_environment
-from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.queries.roster import find_running_leader
 from tests.e2e import cli_process
 from tests.e2e.operated_run import wait_for_successes
 from tests.e2e.test_own import KILL_ROUNDS, VICTIMS

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from cluster.server_file.loading import load_server_file
-from cluster.telemetry.traffic import StderrLogged
+from cluster.telemetry.event_types.traffic import StderrLogged
 from scenarios.verdict.verdicts import last_runs
-from tests.cluster.node.lab import free_ports
+from tests.cluster.lab.node.lab import free_ports
 from tests.e2e.cli_process import faultline
 from tests.e2e.operated_run import run_own, until_successes
 from tests.e2e.test_real_server_files import copy_without_failover

@@ -15,11 +15,11 @@ import psutil
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.external.router.namespaces import Namespaces, find_keeper
 from cluster.processes.rundir import SOCKET_NAME
 from cluster.runtime.platform import sync_calls
+from cluster.systems.router.namespaces import Namespaces, find_keeper
 from cluster.telemetry.events import FaultPlanApplied
-from tests.cluster.node.lab import poll_until
+from tests.cluster.lab.node.lab import poll_until
 from tests.e2e import cli_process
 from tests.e2e.test_server_lifecycle import wait_for_start
 from tests.e2e.test_servers import finish, list_failed_checks, request, start, start_text

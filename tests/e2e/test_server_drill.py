@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from tests.cluster.supervisor.labs import ProcessWatcher, parent_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, parent_of
 from tests.e2e.terminal import BATCHES_DEADLINE_S, Terminal
 from tests.e2e.test_drill_resume import descendants
 from tests.programs import needs, require

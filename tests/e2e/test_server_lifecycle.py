@@ -15,10 +15,10 @@ import pytest
 import faultline
 from cluster.core.types import SECOND
 from cluster.processes import ports
+from cluster.telemetry.event_types.traffic import PHASE_FAILED, PHASE_RUNNING
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.traffic import PHASE_FAILED, PHASE_RUNNING
-from tests.cluster.external.servers.mock_server import responding
-from tests.cluster.node.lab import poll_until
+from tests.cluster.lab.node.lab import poll_until
+from tests.cluster.systems.servers.mock_server import responding
 from tests.e2e.test_servers import PROGRAM, describe_server, finish, list_failed_checks, request, start, start_text
 from tests.programs import require
 

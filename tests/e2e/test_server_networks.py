@@ -16,9 +16,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
 from cluster.telemetry.events import FaultPlanApplied, NodeWarning
-from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
 from tests.e2e.test_servers import finish, request, start_text
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
@@ -27,7 +27,7 @@ from tests.namespaces import AS_ORDINARY_USER, WITHOUT_NAMESPACES, needs_namespa
 
 pytestmark = pytest.mark.processes
 
-CALLER = Path(__file__).parents[1] / "cluster/external/servers/caller.py"
+CALLER = Path(__file__).parents[1] / "cluster/systems/servers/caller.py"
 PRIVATE = 'network = "private"\n'
 PROXIED = 'proxied = ["main"]\n'
 SERVERS = (

@@ -17,7 +17,7 @@ import psutil
 import pytest
 
 from tests.architecture.source import CHECKOUT
-from tests.cluster.supervisor.labs import read_descendants
+from tests.cluster.lab.supervisor.labs import read_descendants
 from tests.e2e.terminal import Terminal
 from tests.installations import EXTRAS, install_wheel
 from tests.programs import needs

@@ -11,10 +11,10 @@ from contextlib import closing
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.talks import live
-from cluster.talks.loading import SHIPPED_TALKS, load_talk
-from cluster.talks.recorded import find_fallback
-from cluster.talks.talk import Step, Talk
+from scenarios.talks import live
+from scenarios.talks.loading import SHIPPED_TALKS, load_talk
+from scenarios.talks.recorded import find_fallback
+from scenarios.talks.talk import Step, Talk
 from tests.e2e.terminal import Terminal
 from tui.cli.incident.talk_rehearsal import rehearse_talk
 

@@ -16,9 +16,9 @@ from typing import Any
 
 import pytest
 
-from cluster.session.live import LiveSession
-from cluster.telemetry.roster import find_running_leader
-from tests.cluster.supervisor.labs import Listener, children_of, parent_of
+from cluster.lab.session.live import LiveSession
+from cluster.telemetry.queries.roster import find_running_leader
+from tests.cluster.lab.supervisor.labs import Listener, children_of, parent_of
 from tests.e2e.cli_process import ROOT, environment, wait_for_run_dir
 
 pytestmark = pytest.mark.processes

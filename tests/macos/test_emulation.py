@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from tests.cluster.supervisor.labs import DEADLINE_S
+from tests.cluster.lab.supervisor.labs import DEADLINE_S
 from tests.macos.interpreter import ROOT
 
 pytestmark = [

@@ -13,19 +13,19 @@ from tests.macos.interpreter import ROOT
 TESTS = (
     "tests/cluster/runtime/test_platform.py",
     "tests/cluster/processes/test_ports.py::test_the_systems_own_ports",
-    "tests/cluster/node/test_transport.py::test_gossip_near_the_datagram_limit_arrives",
-    "tests/cluster/node/test_transport.py::test_connection_reset_before_setup_is_not_an_error",
-    "tests/cluster/external/proxy/test_owners.py::test_socket_is_attributed_to_the_server",
-    "tests/cluster/external/proxy/test_server_proxy.py::test_reject_resets_open_and_new_connections_until_it_heals",
-    "tests/cluster/external/proxy/test_server_proxy.py::test_reset_by_the_target_reaches_the_caller",
-    "tests/cluster/external/sim/runtimes/test_process.py::test_exit_is_reported_with_its_reason_and_last_output",
-    "tests/cluster/external/sim/runtimes/test_process.py::test_hung_thread_is_reported_with_its_stack",
-    "tests/scenarios/convergence/test_gossip_storm_datagrams.py",
+    "tests/cluster/lab/node/test_transport.py::test_gossip_near_the_datagram_limit_arrives",
+    "tests/cluster/lab/node/test_transport.py::test_connection_reset_before_setup_is_not_an_error",
+    "tests/cluster/systems/proxy/test_owners.py::test_socket_is_attributed_to_the_server",
+    "tests/cluster/systems/proxy/test_server_proxy.py::test_reject_resets_open_and_new_connections_until_it_heals",
+    "tests/cluster/systems/proxy/test_server_proxy.py::test_reset_by_the_target_reaches_the_caller",
+    "tests/cluster/systems/sim/runtimes/test_process.py::test_exit_is_reported_with_its_reason_and_last_output",
+    "tests/cluster/systems/sim/runtimes/test_process.py::test_hung_thread_is_reported_with_its_stack",
+    "tests/scenarios/incidents/convergence/test_gossip_storm_datagrams.py",
     "tests/scenarios/drill/engine/test_attach.py",
     "tests/scenarios/kit/test_proxy.py::test_reset_reaches_the_server_when_the_client_has_already_reset",
     "tests/tui/cli/drill/test_drill_join.py",
     "tests/tui/cli/test_input_lines.py",
-    "tests/tui/shell/test_copying.py::test_default_clipboard_is_pbcopy_only_on_macos",
+    "tests/tui/shell/input/test_copying.py::test_default_clipboard_is_pbcopy_only_on_macos",
 )
 
 

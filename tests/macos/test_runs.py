@@ -12,9 +12,9 @@ from contextlib import closing
 import psutil
 import pytest
 
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
 from scenarios.catalog import load_specs
-from tests.cluster.supervisor.labs import DEADLINE_S, Listener, children_of
+from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener, children_of
 from tests.e2e import cli_process, test_drill_resume
 from tests.marks import exhaustive_except
 from tests.programs import needs

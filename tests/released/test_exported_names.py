@@ -11,10 +11,10 @@ from typing import get_args
 import msgspec
 import pytest
 
-from cluster.causes.claims import Tagged
-from cluster.telemetry import turn_reports
+from cluster.debugger.answers.claims import Tagged
+from cluster.telemetry.event_types.exported_names import exported_name
 from cluster.telemetry.events import Event
-from cluster.telemetry.exported_names import exported_name
+from cluster.telemetry.tracing import turn_reports
 from scenarios.drill.report.saved_drill import SavedDrill
 from tests.released.json_keys import key_paths
 from tests.released.samples import FIRST, SECOND, copied
@@ -24,13 +24,13 @@ from tui.cli.drill.report import build_drill_json
 EXPECTED = json.loads(Path(__file__).with_name("exported_names.json").read_text())
 RECORDINGS = (FIRST / "recording-1.flt", SECOND / "recording-1.flt", SECOND / "recording-1-messages.flt")
 CLAIM_MODULES = (
-    "cluster.causes.claims",
-    "cluster.causes.detector.claims",
-    "cluster.causes.gossip.claims",
-    "cluster.causes.own.claims",
-    "cluster.causes.raft.claims",
-    "cluster.causes.raft.election_claims",
-    "cluster.causes.raft.entry_claims",
+    "cluster.debugger.answers.claims",
+    "cluster.debugger.detector.claims",
+    "cluster.debugger.gossip.claims",
+    "cluster.debugger.systems.claims",
+    "cluster.debugger.raft.claims",
+    "cluster.debugger.raft.election_claims",
+    "cluster.debugger.raft.entry_claims",
 )
 COMMANDS = {
     "export": ([], RECORDINGS),

@@ -13,10 +13,10 @@ import msgspec
 import pytest
 
 from cluster.core.kv.image import IMAGE_VERSION
+from cluster.lab.session import recording_format
+from cluster.lab.session.playback import Recording
 from cluster.net.framing import HEADER_BYTES
-from cluster.session import recording_format
-from cluster.session.playback import Recording
-from cluster.sim import repro
+from cluster.sim.repros import repro
 from cluster.storage import snapshot_files, wal
 from scenarios.drill.report import saved_drill
 from scenarios.records import version as run_version

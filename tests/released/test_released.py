@@ -16,18 +16,18 @@ import pytest
 
 from cluster.commands import model, parse_script
 from cluster.commands.script import parse_script_lines
-from cluster.external.server_spec import dialect_of
-from cluster.external.targets import kind_of
-from cluster.external.workloads import WORKLOADS
 from cluster.server_file.loading import load_server_file
-from cluster.talks.loading import load_talk
-from cluster.talks.recorded import RecordedPerformance, find_rehearsed_talk, recording_path
+from cluster.systems.server_spec import dialect_of
+from cluster.systems.targets import kind_of
+from cluster.systems.workloads import WORKLOADS
 from scenarios.drill import effects
 from scenarios.drill.report import saved_drill
-from scenarios.drill.servers.causes_file import read_causes_file
-from scenarios.drill.servers.definition import build_spec, load_server_drill, plan_server_drill
+from scenarios.drill.servers.loading.causes_file import read_causes_file
+from scenarios.drill.servers.loading.definition import build_spec, load_server_drill, plan_server_drill
 from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.packs.registry import REGISTRY
+from scenarios.talks.loading import load_talk
+from scenarios.talks.recorded import RecordedPerformance, find_rehearsed_talk, recording_path
 from scenarios.verdict.verdicts import last_runs
 from tests.programs import needs, require
 from tests.released.json_keys import assert_keeps_keys, assert_keeps_types
@@ -841,7 +841,7 @@ def test_pack_with_wrong_fixes_is_valid_and_listed(capsys):
     ],
 )
 def test_rehearsal_of_a_shipped_talk_finds_the_version_that_made_it(name, recording, expectations_crc, tmp_path):
-    """These are the talks of 0.5.0 and 0.6.0. If you change one, copy it to `cluster/talks/released/` first."""
+    """These are the talks of 0.5.0 and 0.6.0. If you change one, copy it to `scenarios/talks/released/` first."""
     (tmp_path / "talks").mkdir()
     (tmp_path / "talks" / f"{recording}.flt").touch()
     talk = find_rehearsed_talk(load_talk(name), tmp_path)

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisClient
 from cluster.processes import ports
+from scenarios.backends.redis import embedded
+from scenarios.backends.redis.client import RedisClient
 from tests.scenarios.real_runs import RealRuns
 
 

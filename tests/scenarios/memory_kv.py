@@ -5,7 +5,6 @@ The next `lost_answers` writes take effect but raise `OutcomeUnknown`.
 
 from __future__ import annotations
 
-from cluster.backends.etcd.interface import Deleted, Page, PutResult, TxnResult
 from cluster.core.errors import OutcomeUnknown
 from cluster.core.kv import span
 from cluster.core.kv.ops import (
@@ -22,6 +21,7 @@ from cluster.core.kv.ops import (
     encode_command,
 )
 from cluster.core.kv.store import COMMAND, Store
+from scenarios.backends.etcd.interface import Deleted, Page, PutResult, TxnResult
 
 
 class MemoryKv:

@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from tests.cluster.supervisor.labs import ProcessWatcher, children_of, zygote_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of, zygote_of
 from tests.linux import needs_linux
 from tests.scenarios.faultline_runs import ROOT
 

@@ -22,14 +22,14 @@ from tui.cli.exits import GOOD, USAGE
 
 pytestmark = pytest.mark.exhaustive
 
-SPOILT = "election/stale_lock_holder/incident.toml"
+SPOILT = "incidents/election/stale_lock_holder/incident.toml"
 HERE = Path(catalog.__file__).parents[1]
 
 
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Copy all incident specs to a directory in which the test can modify them."""
-    for file in HERE.glob("*/*/incident.toml"):
+    for file in HERE.glob("incidents/*/*/incident.toml"):
         copy = tmp_path / "scenarios" / file.relative_to(HERE)
         copy.parent.mkdir(parents=True)
         shutil.copyfile(file, copy)
@@ -53,7 +53,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 )
 def test_spec_is_the_same_in_any_file_encoding(saved: Callable[[str], bytes], folder: Path) -> None:
     clean = catalog.load_incident("double-refund").spec
-    file = folder / "transactions/double_refund/incident.toml"
+    file = folder / "incidents/transactions/double_refund/incident.toml"
     text = file.read_text()
     file.write_bytes(saved(text))
     assert file.read_bytes() != text.encode()
@@ -94,13 +94,13 @@ def test_list_shows_the_other_incidents_and_one_error_line(
 def test_spec_of_an_unknown_incident_is_reported_with_the_list(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (folder / "election" / "unheard_of").mkdir()
-    (folder / "election" / "unheard_of" / "incident.toml").write_text("oops")
+    (folder / "incidents/election" / "unheard_of").mkdir()
+    (folder / "incidents/election" / "unheard_of" / "incident.toml").write_text("oops")
     assert run(["incidents", "--runs", str(tmp_path / "runs")]) == USAGE
     out, err = capsys.readouterr()
     assert "invalid spec" not in out
     assert len(err.splitlines()) == 1
-    assert "scenarios/election/unheard_of/incident.toml:1: " in err
+    assert "scenarios/incidents/election/unheard_of/incident.toml:1: " in err
 
 
 def test_only_the_invalid_incident_is_unavailable(
@@ -161,7 +161,7 @@ def test_spec_over_a_limit_exits_2_with_one_line(folder, capsys, old, new, cause
     ],
 )
 def test_incident_whose_import_fails_exits_2_with_one_line(folder, monkeypatch, capsys, part, source, expected):
-    package = "scenarios.election.stale_lock_holder"
+    package = "scenarios.incidents.election.stale_lock_holder"
     catalog.load_incident("stale-lock-holder")
     monkeypatch.delitem(sys.modules, f"{package}.{part}")
     monkeypatch.setattr(sys.modules[package], part, getattr(sys.modules[package], part))
@@ -170,7 +170,7 @@ def test_incident_whose_import_fails_exits_2_with_one_line(folder, monkeypatch, 
         (folder / SPOILT).with_name(f"{part}.py").write_text(source)
     assert run(["run", "stale-lock-holder"]) == USAGE
     (line,) = capsys.readouterr().err.splitlines()
-    assert f"scenarios/election/stale_lock_holder/{expected}" in line
+    assert f"scenarios/incidents/election/stale_lock_holder/{expected}" in line
 
 
 def test_lookup_of_one_incident_does_not_list_the_others(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -186,7 +186,7 @@ def test_lookup_of_one_incident_does_not_list_the_others(folder: Path, monkeypat
         entry = catalog.find_entry("double-refund")
         file = catalog.incident_file("double-refund", "oracle.py")
     assert entry.spec.slug == "double-refund"
-    assert file == folder / "transactions/double_refund/oracle.py"
+    assert file == folder / "incidents/transactions/double_refund/oracle.py"
     assert set(listed) == {folder}
 
 

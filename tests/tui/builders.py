@@ -6,7 +6,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from cluster.session.idle import IdleSession
+from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import ClusterView
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.state import IncidentState

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 
-from cluster.sim.debugger import Debugger
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
-from tests.cluster.causes.runs import PARTITIONED
+from tests.cluster.debugger.runs import PARTITIONED
 from tui.modes.debugger.run import DebugRun
 
 

@@ -6,7 +6,7 @@ import resource
 import sys
 from contextlib import closing
 
-from cluster.session.playback import Playback
+from cluster.lab.session.playback import Playback
 from cluster.telemetry.view import ClusterView
 from tests.tui.builders import running_context, ui_state
 from tests.tui.modes.lab.panes.test_every_pane import pane_of

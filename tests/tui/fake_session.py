@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator, Callable, Iterable
 
 from cluster.commands import parse
 from cluster.core.errors import UsageError
-from cluster.telemetry.chapters import build_outline
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold, fold_all
-from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.outline import PlaybackProgress, SearchMatches
+from cluster.telemetry.reducers.log_lines import LogLine
+from cluster.telemetry.replay.chapters import build_outline
+from cluster.telemetry.replay.outline import PlaybackProgress, SearchMatches
 from cluster.telemetry.view import EMPTY, ClusterView
 
 

@@ -10,7 +10,7 @@ from cluster.commands.tuning import Tuning
 from cluster.core.policy import Policy
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.heartbeat_reports import PeerReport, encode_report
+from cluster.telemetry.reducers.heartbeat_reports import PeerReport, encode_report
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui.sample_raft_gossip import MS, ZERO, lab, state, up
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from cluster.commands import parse
 from cluster.core.types import SECOND
-from cluster.sim.commands import execute_command
-from cluster.sim.lab_reporter import LabReporter
+from cluster.sim.debugging.lab_reporter import LabReporter
+from cluster.sim.debugging.turn_recorder import TurnRecorder
+from cluster.sim.faults.commands import execute_command
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
-from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from tests.cluster.supervisor.labs import DEADLINE_S
+from tests.cluster.lab.supervisor.labs import DEADLINE_S
 from tui.tools.compiler import _EXIT_WITH_PARENT_SCRIPT
 
 PARENT = "import subprocess, sys; subprocess.run([sys.executable, '-c', sys.argv[1]], start_new_session=True)"

@@ -22,7 +22,7 @@ from tui.shell.controller import Context, Controller, QuitNotice
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.shell.overlays import Overlay
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import ModeState, Row, UiState
 from tui.widgets.legend import Symbol

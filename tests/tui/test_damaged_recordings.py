@@ -10,17 +10,17 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
+from cluster.lab.session.journal import Journal
+from cluster.lab.session.recording import Recording
+from cluster.lab.session.recording_format import CURRENT_HEADER
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
-from cluster.session.journal import Journal
-from cluster.session.recording import Recording
-from cluster.session.recording_format import CURRENT_HEADER
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import EventBatch
 from cluster.telemetry.events import Event, NodeState, PeerProgress, RumourLearned, SupervisorTick
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, state, up
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_all_panes

@@ -8,20 +8,20 @@ from unittest import mock
 
 import pytest
 
-from cluster.backends.mqtt.local import _write_private_file
-from cluster.backends.redis.embedded import configure_server
 from cluster.clock.lab_clock import create_clock_page
 from cluster.core.errors import EnvironmentFailed
-from cluster.supervisor.data_dir import write_membership
-from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.output_files import OutputFiles
-from cluster.supervisor.shutdown import end_lab
+from cluster.lab.supervisor.data_dir import write_membership
+from cluster.lab.supervisor.event_hub import EventHub
+from cluster.lab.supervisor.output_files import OutputFiles
+from cluster.lab.supervisor.shutdown import end_lab
+from cluster.reports.skips import INCOMPLETE_FILE, RunWarning, list_file_warnings
 from cluster.telemetry.events import CommandDone, LabClosed
-from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning, list_file_warnings
 from cluster.telemetry.specs import LabSpec
 from cluster.text.output_files import write_atomically
 from requirements import bootstrap
 from scenarios import record_writer
+from scenarios.backends.mqtt.local import _write_private_file
+from scenarios.backends.redis.embedded import configure_server
 from scenarios.packs.scaffold import create_incident
 from tui.cli.drill.output import ResultSink
 from tui.cli.own.examples import copy_examples

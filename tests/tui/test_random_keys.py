@@ -17,10 +17,10 @@ from rich.style import Style
 from cluster.commands import model, parse
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.fold import fold
-from cluster.telemetry.roster import build_roster
+from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.view import EMPTY
-from tests.cluster.causes.live_reports import START_US
-from tests.cluster.causes.own.sample_lab import minority_write
+from tests.cluster.debugger.live_reports import START_US
+from tests.cluster.debugger.systems.sample_lab import minority_write
 from tests.marks import slow_except
 from tests.tui import sample_views
 from tests.tui.builders import SCREENS

@@ -14,13 +14,13 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
+from cluster.lab.session.playback import Playback
+from cluster.lab.session.recording import Recording
+from cluster.lab.session.recording_format import CURRENT_HEADER, with_checksum
 from cluster.net.wire import CONTROL
-from cluster.session.playback import Playback
-from cluster.session.recording import Recording
-from cluster.session.recording_format import CURRENT_HEADER, with_checksum
 from cluster.telemetry import events as e
 from cluster.telemetry.control import EventBatch, HistoryBatch
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import tuned
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_playback
 from tui.cli import run

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
-from cluster.causes.own.failure_story.model import FailureStory
-from cluster.telemetry.check_output import CheckOutput
+from cluster.failure_story.model import FailureStory
+from cluster.telemetry.event_types.check_output import CheckOutput
 from tui.cli.script_report import Row
 
 _STDOUT = "  stdout"

@@ -39,21 +39,21 @@ def list_incidents(ctx: click.Context) -> Iterable[str]:
 
 
 def list_talks(ctx: click.Context) -> Iterable[str]:
-    from cluster.talks.loading import SHIPPED_TALKS
+    from scenarios.talks.loading import SHIPPED_TALKS
 
     return SHIPPED_TALKS
 
 
 def list_systems(ctx: click.Context) -> Iterable[str]:
-    from scenarios.drill.servers.systems import SYSTEMS
+    from scenarios.drill.servers.loading.systems import SYSTEMS
 
     return SYSTEMS
 
 
 def list_causes(ctx: click.Context) -> Iterable[str]:
     from scenarios.catalog import find_entry, resolve_incident
-    from scenarios.drill.servers.causes_file import read_causes_file
-    from scenarios.drill.servers.definition import find_files
+    from scenarios.drill.servers.loading.causes_file import read_causes_file
+    from scenarios.drill.servers.loading.definition import find_files
     from scenarios.spec.causes import RANDOM_CAUSE, cause_names
     from tui.cli.drill.choice import is_server_system
 

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.session.protocol import Session
-from cluster.telemetry.script.results import ScriptTracker
+from cluster.lab.session.protocol import Session
+from cluster.scripts.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
 from tui.cli.exits import TRACEBACK_HINT, TRACEBACK_VARIABLE, wrap_for_stderr
 from tui.cli.handover import HANDOVER

@@ -9,7 +9,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Callable
 
-from tui.shell.frame_clock import Timers
+from tui.shell.painting.frame_clock import Timers
 
 INPUT_IDLE_S = 1.0
 # Both limits count the young-generation collections since the last full collection. At the first limit (Python's

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TextIO
 
-from cluster.causes.own.failure_story.layout import format_story
-from cluster.causes.own.failure_story.model import FailureStory
+from cluster.failure_story.layout import format_story
+from cluster.failure_story.model import FailureStory
 from cluster.text.wrapping import wrap_words
 from tui.cli.script_report import LABEL_WIDTH, Row, format_rows
 

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING
 from cluster.clock.monotonic import now_us
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND
-from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.script.results import UNFINISHED_OUTCOMES, ScriptTracker
-from cluster.telemetry.script.verdict import derive_verdict
+from cluster.scripts.results import UNFINISHED_OUTCOMES, ScriptTracker
+from cluster.scripts.verdict import derive_verdict
+from cluster.telemetry.queries.roster import find_running_leader
 from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import ClusterView
 
 if TYPE_CHECKING:
-    from cluster.session.protocol import Session
+    from cluster.lab.session.protocol import Session
     from tui.shell.store import Store
 
 Steps = Sequence[ScriptLine]  # the lines of a script, each with its time and command
@@ -71,7 +71,7 @@ async def run_script(session: Session, script: ScriptTracker, time_zero_s: float
 def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunVerdict:
     """Return the verdict of a run that the user ended. Lines that had not finished by then do not count."""
     if view.has_user_nodes:
-        from cluster.telemetry.user_node_report import derive_user_node_verdict
+        from cluster.reports.user_node_report import derive_user_node_verdict
 
         return derive_user_node_verdict(view, script.results.snapshot(), is_interactive=True)
     finished = [line for line in script.results.snapshot() if line.overall.outcome not in UNFINISHED_OUTCOMES]

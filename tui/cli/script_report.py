@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cluster.commands import display_command
-from cluster.telemetry.base_report import Remarks, Report
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.skips import RunWarning
-from cluster.telemetry.unchecked import describe_unchecked
+from cluster.reports.base_report import Remarks, Report
+from cluster.reports.skips import RunWarning
+from cluster.reports.unchecked import describe_unchecked
+from cluster.scripts.results import LineResult
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error

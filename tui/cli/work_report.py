@@ -6,10 +6,10 @@ from collections.abc import Iterable, Sequence
 
 from rich.cells import cell_len, set_cell_size
 
-from cluster.net.decoding.model import LOGIN
+from cluster.systems.decoding.model import LOGIN
+from cluster.telemetry.applications.work import NO_RESPONSE, RequestKind, Work, select_telling
+from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.events import Event
-from cluster.telemetry.traffic import PHASE_FINISHING, PhaseChanged
-from cluster.telemetry.work import NO_RESPONSE, RequestKind, Work, select_telling
 from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, print_error
 from tui.cli.script_report import LABEL_WIDTH, Row, list_rows

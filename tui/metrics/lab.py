@@ -10,10 +10,10 @@ from collections.abc import Iterator
 
 from cluster.commands import display_command
 from cluster.core.types import SECOND
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.event_types.servers import LEADER
+from cluster.telemetry.event_types.traffic import NodeTraffic
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.servers import LEADER
-from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
 from tui.metrics.series import Metric, Sample
 

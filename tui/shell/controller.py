@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple, TypeVar, cast
 
-from cluster.session.protocol import Session
-from cluster.telemetry.outline import PlaybackProgress
+from cluster.lab.session.protocol import Session
+from cluster.telemetry.replay.outline import PlaybackProgress
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.dashboard import Dashboard
+from tui.shell.input.prompts import PromptHandler
 from tui.shell.mode import Mode
 from tui.shell.mode_set import ModeSet
-from tui.shell.prompts import PromptHandler
 from tui.shell.store import CommandResponse, Store
 from tui.state import UiState
 

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from textual import events
 
-from tui.shell.line_editor import LINE_CHARS_MAX, prompt_after_key
+from tui.shell.input.line_editor import LINE_CHARS_MAX, prompt_after_key
 from tui.shell.mode import View
 from tui.shell.overlays import Overlay
-from tui.shell.painter import Painter
+from tui.shell.painting.painter import Painter
 from tui.state import Prompt, Row, UiState
 from tui.terminal.screen_capture import PrivateScreen
 from tui.widgets.drawing.spans import clip, fit, pad, window_around, wrap_to_rows

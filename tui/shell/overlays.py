@@ -18,9 +18,9 @@ from textual.message import Message
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Button, Input, Static
 
+from tui.shell.input.pasting import NO_FIELD, accept_paste
 from tui.shell.mode import View
-from tui.shell.painter import Painter
-from tui.shell.pasting import NO_FIELD, accept_paste
+from tui.shell.painting.painter import Painter
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.terminal.complete_frames import CompleteFrames

@@ -6,7 +6,7 @@ import re
 
 from msgspec.structs import replace
 
-from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.reducers.log_lines import LogLine
 from cluster.telemetry.view import ClusterView
 
 _DIRECTORY_PREFIX = re.compile(r"(?<![^\s('\"=])~?/(?:[^\s/:]+/)*")

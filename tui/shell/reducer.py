@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from tui.shell.line_editor import prompt_after_key
+from tui.shell.input.line_editor import prompt_after_key
 from tui.state import COMMAND_HISTORY_MAX, RECENT_KEYS_MAX, ModeState, Prompt, UiState
 
 SCROLL_MAX = 1_000_000

@@ -20,12 +20,12 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.message import Message
 
-from cluster.telemetry.outline import PlaybackProgress
+from cluster.telemetry.replay.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
-from tui.shell.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.mode import View
-from tui.shell.painter import Painter, Pane
-from tui.shell.toasts import Toast, draw_toasts, measure_status_room, share_status_row
+from tui.shell.painting.footer import key_rows, preview_height, prompt_rows, recent_key_rows
+from tui.shell.painting.painter import Painter, Pane
+from tui.shell.painting.toasts import Toast, draw_toasts, measure_status_room, share_status_row
 from tui.state import ModeView, Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.borders import fill_to_width

@@ -19,14 +19,14 @@ from msgspec.structs import replace
 
 from cluster.commands import parse
 from cluster.commands.model import Rumour
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
+from tui.shell.input.verbs import find_verb
+from tui.shell.painting.urgent_events import COUNTER_EVENTS
 from tui.shell.reducer import Change, reduce
-from tui.shell.urgent_events import COUNTER_EVENTS
-from tui.shell.verbs import find_verb
 from tui.state import ModeView, StatusText, UiState
 
 # The number of pending commands that are tracked. Beyond it, the oldest is forgotten.

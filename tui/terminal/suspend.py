@@ -16,8 +16,8 @@ from typing import Protocol, runtime_checkable
 
 from textual.timer import Timer
 
-from cluster.session.live import LiveSession
-from cluster.session.protocol import Session
+from cluster.lab.session.live import LiveSession
+from cluster.lab.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 
 # The time allowed for the last message to the lab to be sent before the process stops.

@@ -14,7 +14,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from cluster.core.types import Micros
-from cluster.telemetry.outline import Outline, PlaybackProgress, SearchMatches
+from cluster.telemetry.replay.outline import Outline, PlaybackProgress, SearchMatches
 from cluster.text.durations import format_minutes
 from cluster.text.event_phrases import shorten_elections
 from tui.state import Row, Span, UiState

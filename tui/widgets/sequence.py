@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from cluster.telemetry.sequence import Actor, Sequence, Step
+from cluster.telemetry.display.sequence import Actor, Sequence, Step
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
 from tui.state import Row, Span

@@ -23,7 +23,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from cluster.telemetry.sequence import Actor, Sequence, Step
+from cluster.telemetry.display.sequence import Actor, Sequence, Step
 from cluster.text.plaintext import mask_controls
 from tui.state import Row
 from tui.widgets.drawing.canvas import Canvas

@@ -14,9 +14,9 @@ from contextlib import suppress
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, Micros
-from cluster.session.commander import LabCommander
-from cluster.session.live import LiveSession
-from cluster.telemetry import traffic
+from cluster.lab.session.commander import LabCommander
+from cluster.lab.session.live import LiveSession
+from cluster.telemetry.event_types import traffic
 from cluster.telemetry.events import Event
 from faultline._engine.idle_faults import IdleServerFaults
 from faultline._errors import EnvironmentFailed, LabStopped, UsageError
@@ -73,7 +73,7 @@ class LabClient(LabCommander):
 
     async def _complete_short_workload(self) -> None:
         """Let the workload run without faults until enough operations have succeeded for a verdict."""
-        from cluster.external.application.evidence import SUCCESSES_MIN
+        from cluster.systems.application.evidence import SUCCESSES_MIN
 
         began_us = now_us()
 

@@ -8,8 +8,8 @@ from typing import cast
 from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry import events as telemetry
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from faultline._events import (
     CheckChanged,

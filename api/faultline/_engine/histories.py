@@ -20,7 +20,7 @@ from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads.consistency import parse_consistency
 from cluster.check.workloads.registry import WORKLOADS
 from cluster.check.workloads.report import summarize_anomaly
-from cluster.session.history_files import REGISTER_WORKLOAD, CheckObserver, CheckOptions, check_file, check_text
+from cluster.lab.session.history_files import REGISTER_WORKLOAD, CheckObserver, CheckOptions, check_file, check_text
 from cluster.telemetry.verdict import Verdict
 from cluster.text.plaintext import mask_controls
 from faultline._engine.options import choose

@@ -16,16 +16,16 @@ from cluster.clock.monotonic import now_us
 from cluster.commands import display_command, model, parse
 from cluster.commands.words import ParseError, did_you_mean
 from cluster.core.types import SECOND
+from cluster.lab.session.commander import APPLY_TIMEOUT_S
+from cluster.lab.session.driver import READY_TIMEOUT_S
+from cluster.lab.session.journal import check_recording_path
+from cluster.lab.session.live import LiveSession
 from cluster.processes.exits import read_log_tail
-from cluster.session.commander import APPLY_TIMEOUT_S
-from cluster.session.driver import READY_TIMEOUT_S
-from cluster.session.journal import check_recording_path
-from cluster.session.live import LiveSession
-from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import PYTHON_CLIENT
-from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.servers import ServerInfo
+from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.escaping import escape_controls
 from cluster.text.plaintext import mask_controls
 from faultline._base_lab import CommandResult, Endpoint, Fault, LabState

@@ -6,11 +6,11 @@ from typing import cast
 
 import msgspec
 
-from cluster.session.driver import LabDriver
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.report import LabReport
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.user_node_report import UserNodeReport, derive_user_node_verdict, list_checks
+from cluster.lab.session.driver import LabDriver
+from cluster.reports.report import LabReport
+from cluster.reports.user_node_report import UserNodeReport, derive_user_node_verdict, list_checks
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.verdict import Verdict
 from faultline._events import CheckState
 from faultline._report import CheckStatus, Operations, Report

@@ -12,26 +12,26 @@ from msgspec.structs import replace
 from cluster.check.workloads.consistency import parse_consistency
 from cluster.commands.script import ScriptLine
 from cluster.core.types import NODES_MAX, SECOND, NodeId
-from cluster.external.programs.options import parse_clients, parse_nodes
-from cluster.external.server_spec import count_default_clients
-from cluster.external.sim.plan import SweepPlan, build_plan
-from cluster.external.sim.repros.repro import Program
-from cluster.external.sim.run.state_options import parse_state_options
-from cluster.external.sim.search.report import ProgramReport, build_program_report
-from cluster.external.sim.search.sweep import open_program, open_servers, sweep_program
-from cluster.external.sim.servers.files import add_servers, load_simulated_servers
-from cluster.external.sim.setup import parse_commands
-from cluster.external.targets import kind_of
-from cluster.external.workloads import WORKLOADS
-from cluster.sim.script_parsing import encode_script, parse_simulated_script
-from cluster.sim.shrink import RUNS_MAX
-from cluster.sweep.options import build_template
-from cluster.sweep.report import SweepReport, build_report
-from cluster.sweep.repro_files import write_repros
-from cluster.sweep.seeds import sweep
-from cluster.sweep.totals import Failure
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.server_names import substitute_names
+from cluster.sim.repros.shrink import RUNS_MAX
+from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
+from cluster.sim.sweep.options import build_template
+from cluster.sim.sweep.report import SweepReport, build_report
+from cluster.sim.sweep.repro_files import write_repros
+from cluster.sim.sweep.seeds import sweep
+from cluster.sim.sweep.totals import Failure
+from cluster.systems.programs.options import parse_clients, parse_nodes
+from cluster.systems.server_spec import count_default_clients
+from cluster.systems.sim.plan import SweepPlan, build_plan
+from cluster.systems.sim.repros.repro import Program
+from cluster.systems.sim.run.state_options import parse_state_options
+from cluster.systems.sim.search.report import ProgramReport, build_program_report
+from cluster.systems.sim.search.sweep import open_program, open_servers, sweep_program
+from cluster.systems.sim.servers.files import add_servers, load_simulated_servers
+from cluster.systems.sim.setup import parse_commands
+from cluster.systems.targets import kind_of
+from cluster.systems.workloads import WORKLOADS
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.specs import UserNodeOptions
 from faultline._engine.options import as_names, choose, convert_options, parse_tuning, reject_options
 from faultline._errors import EnvironmentFailed, UsageError

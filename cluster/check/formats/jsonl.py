@@ -14,8 +14,8 @@ from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.json_decoder import convert_fields, decode_values
 from cluster.check.formats.records import RecordParser
 from cluster.check.formats.uniform_jsonl import parse_uniform_prefix, split_chunks
-from cluster.telemetry.history_json import to_json_record
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_json import to_json_record
+from cluster.telemetry.history.history_line import HistoryLine
 
 
 def parse_entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:

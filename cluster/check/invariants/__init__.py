@@ -47,7 +47,7 @@ from cluster.check.invariants.vote_once import VoteOnce
 from cluster.check.violation import OK, CheckStatus, Violation
 from cluster.core.types import Role
 from cluster.telemetry.events import Event, NodeState, TelemetryLost
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 MONITORS: tuple[type[Monitor], ...] = (
     ElectionSafety,

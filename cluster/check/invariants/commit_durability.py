@@ -23,6 +23,7 @@ from cluster.check.invariants.committed_at_start import CommittedAtStart, Missin
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest, term_at
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import (
     DigestReported,
     FaultBegan,
@@ -32,7 +33,6 @@ from cluster.telemetry.events import (
     NodeState,
     ProcessChanged,
 )
-from cluster.telemetry.violations import ViolationDetail
 
 APPLIED_ENTRIES_MAX = 16_384  # the monitor remembers the term of this many applied entries
 

@@ -16,8 +16,8 @@ from cluster.check.invariants.gossip_sample import EndpointView, GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.gossip_invariants import DELETED_KEYS
-from cluster.telemetry.violations import ViolationDetail
+from cluster.telemetry.event_types.gossip_invariants import DELETED_KEYS
+from cluster.telemetry.event_types.violations import ViolationDetail
 
 DELETIONS_KEPT_MAX = 256  # per node
 

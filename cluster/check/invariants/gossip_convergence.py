@@ -14,9 +14,9 @@ from cluster.check.invariants.gossip_sample import EndpointView, GossipSample
 from cluster.check.invariants.monitor import Handler, Monitor
 from cluster.check.violation import Violation
 from cluster.core.types import NodeId
+from cluster.telemetry.event_types.gossip_invariants import CONVERGENCE
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import NodeForgotten
-from cluster.telemetry.gossip_invariants import CONVERGENCE
-from cluster.telemetry.violations import ViolationDetail
 
 # Peers are chosen at random, so even a correct node can exceed `stalled_rounds_max`. This is the accepted
 # probability of such a false alarm.

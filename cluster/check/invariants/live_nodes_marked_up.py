@@ -12,9 +12,9 @@ from cluster.check.invariants.gossip_sample import GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Violation
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.event_types.gossip_invariants import MARKED_UP
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import SuspicionChanged, TelemetryLost
-from cluster.telemetry.gossip_invariants import MARKED_UP
-from cluster.telemetry.violations import ViolationDetail
 
 
 class LiveNodesMarkedUp(Monitor):

@@ -17,9 +17,9 @@ from cluster.check.violation import Observation, Violation
 from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.gossip.status import DetectorSettings
 from cluster.core.types import MS, NodeId
+from cluster.telemetry.event_types.gossip_invariants import LOCAL_PAUSE
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import ClockGap, FaultBegan, NodeReady, SuspicionChanged
-from cluster.telemetry.gossip_invariants import LOCAL_PAUSE
-from cluster.telemetry.violations import ViolationDetail
 
 
 class NoConvictionAfterLocalPause(Monitor):

@@ -13,8 +13,8 @@ from typing import Any, ClassVar, TypeVar
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus, Observation, Violation
 from cluster.core.types import SECOND, Micros
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import TelemetryLost, TermRun
-from cluster.telemetry.violations import ViolationDetail
 from cluster.text.phrases import format_count
 
 K = TypeVar("K")

@@ -19,9 +19,9 @@ from cluster.check.invariants.gossip_sample import GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Violation
 from cluster.core.types import NodeId
+from cluster.telemetry.event_types.gossip_invariants import MONOTONIC_VERSIONS
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import NodeForgotten
-from cluster.telemetry.gossip_invariants import MONOTONIC_VERSIONS
-from cluster.telemetry.violations import ViolationDetail
 
 
 class MonotonicGossipVersions(Monitor):

@@ -13,8 +13,8 @@ from collections.abc import Mapping
 from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.violations import ViolationDetail
+from cluster.telemetry.event_types.violations import ViolationDetail
+from cluster.telemetry.history.history_line import HistoryLine
 
 KEYS_MAX = 256  # only the newest keys are tracked, because clients keep moving on to new keys
 VALUES_MAX = 256  # per key

@@ -23,9 +23,9 @@ from cluster.core.detect.phi import silence_limit_us
 from cluster.core.detect.window import MAX_INTERVAL_FACTOR
 from cluster.core.gossip.status import DetectorSettings
 from cluster.core.types import MS, Micros, NodeId
+from cluster.telemetry.event_types.gossip_invariants import SILENT_SUSPECTED
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import ClockGap, TelemetryLost, TuningChanged
-from cluster.telemetry.gossip_invariants import SILENT_SUSPECTED
-from cluster.telemetry.violations import ViolationDetail
 
 # Gossip rounds are normally at least one gossip interval apart. This many rounds are subtracted from a silence, because
 # each of the following can come sooner:

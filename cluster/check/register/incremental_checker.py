@@ -19,7 +19,7 @@ from cluster.check.register.search import SearchLimitExceeded, StepCounter
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, Violation
 from cluster.core.errors import ProtocolError
 from cluster.core.types import Micros
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 
 class IncrementalChecker:

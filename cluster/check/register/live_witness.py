@@ -7,7 +7,7 @@ from collections import deque
 from cluster.check.register.register_operations import RegisterOp
 from cluster.check.violation import Violation
 from cluster.core.types import SECOND
-from cluster.telemetry.violations import ViolationDetail
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.text.phrases import format_count
 
 CHECK_NAME = "linearizable"

@@ -1,4 +1,4 @@
-"""Checks of the state that a user's nodes report about themselves (see `cluster.telemetry.reported_state`).
+"""Checks of the state that a user's nodes report about themselves (see `cluster.telemetry.event_types.reported_state`).
 
 An *update* is one JSON object of fields, from a state line (see `lines`) or from `--watch`. `fields` and `log` apply
 updates to a `ProgramState`. `tracker` decides what those mean, and turns them into the complete states of `step`.

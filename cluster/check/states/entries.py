@@ -14,7 +14,7 @@ from cluster.check.states.log import format_value, have_conflict
 from cluster.check.states.step import Step
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.reported_state import SHOWN_ENTRY_CHARS_MAX
+from cluster.telemetry.event_types.reported_state import SHOWN_ENTRY_CHARS_MAX
 
 
 class _Copy(msgspec.Struct, frozen=True):

@@ -10,7 +10,7 @@ import msgspec
 
 from cluster.check.states.log import InvalidState, StateLog, format_value, is_number, update_log
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.reported_state import (
+from cluster.telemetry.event_types.reported_state import (
     FIELD_NAME_CHARS_MAX,
     FIELDS_MAX,
     SHOWN_VALUE_CHARS_MAX,

@@ -34,8 +34,8 @@ from cluster.check.states.sorting import ClusterSorter
 from cluster.check.states.step import Step
 from cluster.check.violation import Violation
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.reported_state import FIELD_NAME_CHARS_MAX, ID_FIELD
-from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.display.server_names import substitute_names
+from cluster.telemetry.event_types.reported_state import FIELD_NAME_CHARS_MAX, ID_FIELD
 
 _NOTES_MAX: Final = 8
 

@@ -16,8 +16,8 @@ from typing import Any, Final
 
 import msgspec
 
+from cluster.telemetry.event_types.reported_state import SHOWN_ENTRIES_MAX, SHOWN_ENTRY_CHARS_MAX, ReportedLog
 from cluster.telemetry.events import TermRun
-from cluster.telemetry.reported_state import SHOWN_ENTRIES_MAX, SHOWN_ENTRY_CHARS_MAX, ReportedLog
 
 ENTRIES_MAX: Final = 10_000  # older entries count as compacted
 ENTRY_BYTES_MAX: Final = 4_096  # a larger entry is reduced to its term, its index and a checksum

@@ -10,7 +10,7 @@ from cluster.check.states.fields import read_name
 from cluster.check.states.log import is_number
 from cluster.check.states.runner import NAME_CHARS_MAX, Case
 from cluster.core.types import Micros
-from cluster.telemetry.reported_state import ID_FIELD
+from cluster.telemetry.event_types.reported_state import ID_FIELD
 
 TEST_FIELD: Final = "faultline_test"
 INSTANCE_FIELD: Final = "faultline_instance"

@@ -20,7 +20,7 @@ from cluster.check.invariants.monitor import forget_oldest
 from cluster.check.states.fields import read_name
 from cluster.check.states.log import InvalidState, format_value
 from cluster.core.types import NodeId, Role
-from cluster.telemetry.reported_state import ID_FIELD
+from cluster.telemetry.event_types.reported_state import ID_FIELD
 
 ADD_ID: Final = f'report each server\'s own ID as "{ID_FIELD}"'
 

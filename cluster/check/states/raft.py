@@ -28,7 +28,7 @@ from cluster.check.states.step import RaftState, Step
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId, Role
 from cluster.telemetry import events
-from cluster.telemetry.reported_state import BLANK_NODE_STATE
+from cluster.telemetry.event_types.reported_state import BLANK_NODE_STATE
 
 
 class _CommitDurability(CommitDurability):

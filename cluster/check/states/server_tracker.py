@@ -17,7 +17,7 @@ from cluster.check.states.peer_names import ADD_ID, PeerNames
 from cluster.check.states.step import RaftState, Step
 from cluster.check.states.tracker import StateTracker
 from cluster.core.types import Micros, NodeId, Role
-from cluster.telemetry.reported_state import ID_FIELD, to_raft_role
+from cluster.telemetry.event_types.reported_state import ID_FIELD, to_raft_role
 
 # A server that reports on a timer can receive a probe at the same moment, but hardly this often in a row.
 _PROMPT_STEPS_MIN: Final = 6

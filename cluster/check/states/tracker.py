@@ -50,7 +50,7 @@ from cluster.check.states.fields import DOCUMENTED_FIELDS, ProgramState, read_ro
 from cluster.check.states.log import InvalidState, StateLog
 from cluster.check.states.step import RaftState, Step
 from cluster.core.types import MS, Micros, NodeId, Role
-from cluster.telemetry.reported_state import ID_FIELD
+from cluster.telemetry.event_types.reported_state import ID_FIELD
 
 _BURST_GAP_US: Final[Micros] = 5 * MS  # the lines of one handler follow each other faster, unless it waits for a disk
 _BURST_WAIT_US: Final[Micros] = 30 * MS  # for the rest of the last burst

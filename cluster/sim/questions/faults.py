@@ -7,11 +7,11 @@ from collections.abc import Sequence
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.trace import RunTrace
 from cluster.commands import display_command, model, parse
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.sim.branch import Branch
+from cluster.debugger.traces.trace import RunTrace
+from cluster.sim.debugging.branch import Branch
 from cluster.telemetry.events import FaultBegan, FaultEnded
 
 _STEPS_PER_SEARCH = 1_000

@@ -16,8 +16,8 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import MS, Micros, NodeId
+from cluster.sim.debugging.safeguards import CHECK_BY_SAFEGUARD
 from cluster.sim.questions.observation import Observation, Period
-from cluster.sim.safeguards import CHECK_BY_SAFEGUARD
 
 ELECTIONS: Final = "elections"
 TERM: Final = "highest_term"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from cluster.causes.debug_commands import Change, Drop, DropFault, LabCommand, ResizeFault
 from cluster.commands import model
 from cluster.commands.quantities import format_exact_duration
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros
-from cluster.sim.branch import Branch
-from cluster.sim.overrides import format_action
+from cluster.debugger.debug_commands import Change, Drop, DropFault, LabCommand, ResizeFault
+from cluster.sim.debugging.branch import Branch
+from cluster.sim.debugging.overrides import format_action
 from cluster.sim.questions.faults import RunFault, find_fault, list_planned_faults
 from cluster.sim.questions.period import find_rumor, outlasts_run
 from cluster.sim.questions.question import describe_change, find_startup_us

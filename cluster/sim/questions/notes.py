@@ -14,7 +14,7 @@ from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import Pair, has_unequal_faults, list_chance_differences, list_missing_effects
 from cluster.sim.questions.question import Question
 from cluster.sim.questions.real_run import RealRun, is_moved
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
 from cluster.text.durations import format_duration
 from cluster.text.phrases import join_words
 

@@ -19,12 +19,12 @@ from cluster.check.outages import OutageMeter
 from cluster.core.errors import UsageError
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros, NodeId, Role
-from cluster.sim.clients import PROCESS_STEP, TIMED_OUT
+from cluster.sim.debugging.overrides import adds_lab_clients
 from cluster.sim.environment import sample_environment
-from cluster.sim.overrides import adds_lab_clients
 from cluster.sim.questions.faults import format_fault, is_new_fault
 from cluster.sim.questions.question import Question
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.workload.clients import PROCESS_STEP, TIMED_OUT
 from cluster.telemetry.events import (
     Event,
     FaultBegan,
@@ -34,8 +34,8 @@ from cluster.telemetry.events import (
     RumourLearned,
     SuspicionChanged,
 )
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 
 _SAMPLE_INTERVAL_US: Micros = 5 * MS
 # One run may take about two CPU seconds. That is about a minute of five nodes.

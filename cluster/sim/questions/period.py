@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from cluster.causes.gossip.rumours import matching_rumours
 from cluster.commands import model
 from cluster.commands.script import parse_script
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND, Micros
-from cluster.sim.branch import Branch
+from cluster.debugger.gossip.rumours import matching_rumours
+from cluster.scripts.schedule import executed_command
+from cluster.sim.debugging.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_planned_faults
-from cluster.telemetry.rumours import STARTUP_RUMOUR
-from cluster.telemetry.script.schedule import executed_command
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 
 # After a fault, this many election timeouts are enough for an election with split votes.
 _SETTLE_TIMEOUTS: Final = 4

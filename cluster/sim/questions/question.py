@@ -8,7 +8,6 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes.debug_commands import Change, DelayMessage, Drop, DropFault, LabCommand, ResizeFault
 from cluster.commands import model
 from cluster.commands.script import parse_script
 from cluster.commands.settings import SAFEGUARDS, format_setting, with_setting
@@ -16,9 +15,10 @@ from cluster.commands.tuning import with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, Micros
-from cluster.sim.branch import Branch
-from cluster.sim.environment import sample_environment
-from cluster.sim.overrides import (
+from cluster.debugger.debug_commands import Change, DelayMessage, Drop, DropFault, LabCommand, ResizeFault
+from cluster.scripts.schedule import executed_command
+from cluster.sim.debugging.branch import Branch
+from cluster.sim.debugging.overrides import (
     AddLabClients,
     Override,
     OverrideAction,
@@ -28,10 +28,10 @@ from cluster.sim.overrides import (
     format_override,
     parse_override,
 )
+from cluster.sim.environment import sample_environment
 from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, list_faults
 from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_rumor, find_settled_time
 from cluster.sim.setup import Setup
-from cluster.telemetry.script.schedule import executed_command
 from cluster.text.durations import format_precise_duration
 from cluster.text.phrases import join_words
 

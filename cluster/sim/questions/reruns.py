@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from cluster.causes.debug_commands import QUESTION_SEEDS_MIN
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
-from cluster.sim.overrides import AddLabClients, Prolong, Reseed
+from cluster.debugger.debug_commands import QUESTION_SEEDS_MIN
+from cluster.sim.debugging.overrides import AddLabClients, Prolong, Reseed
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.measures import compare_sides
 from cluster.sim.questions.notes import list_notes

@@ -13,7 +13,7 @@ from cluster.sim.questions import measures as m
 from cluster.sim.questions.measures import Measure, count_runs, median
 from cluster.sim.questions.observation import Observation
 from cluster.sim.questions.pair import Pair, shows_effect
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
 from cluster.text.durations import format_duration
 
 _CLAUSES_MAX = 3  # fits three lines of 80 columns; the table below the sentence has every effect

@@ -14,8 +14,8 @@ from cluster.sim.reenactment.window import Window, list_active_faults
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry import events as e
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count
 

@@ -5,17 +5,17 @@ from __future__ import annotations
 from bisect import bisect_left
 from typing import Final
 
-from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.gossip.messages import GossipMessage, Syn
 from cluster.core.raft.messages import RequestVote
 from cluster.core.raft.ready import Tick
 from cluster.core.types import MS, Micros, NodeId
+from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.sim.reenactment.election_cues import Timeout
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.plan import GossipCues, GossipDelay, GossipRound, HeartbeatHistory
 from cluster.sim.reenactment.window import Window
-from cluster.telemetry.gossip_trace import DetectorUpdate
-from cluster.telemetry.turns import Turn
+from cluster.telemetry.tracing.gossip_trace import DetectorUpdate
+from cluster.telemetry.tracing.turns import Turn
 
 # A shorter delay hardly moves a suspicion. Leaving those out keeps a repro small.
 _DELAY_US_MIN: Final[Micros] = 5 * MS

@@ -18,7 +18,7 @@ from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.reenactment.live_run import LiveRun, get_time
 from cluster.telemetry import events as e
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 
 # A fault ends a little after its deadline. Within these limits, "for 2s" is kept, as the operator typed it.
 _DURATION_TOLERANCE: Final = 0.05

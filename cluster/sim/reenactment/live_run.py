@@ -18,8 +18,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros, Role
 from cluster.sim.reenactment.live_service import LiveService, collect_reports, measure_history, summarize_report
 from cluster.telemetry import events as e
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.traffic import KIND_USER_NODES
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.view import Speed
 
 USED_EVENTS: Final = (

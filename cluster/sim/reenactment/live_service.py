@@ -11,9 +11,9 @@ from cluster.check.availability import IDLE_US
 from cluster.check.outages import Period, Service
 from cluster.check.service_reporter import ServiceReporter
 from cluster.core.types import Micros
+from cluster.telemetry.event_types.service_report import Periods
 from cluster.telemetry.events import OpsCounted
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.service_report import Periods
+from cluster.telemetry.history.history_line import HistoryLine
 
 ToClock = Callable[[Micros], Micros]
 

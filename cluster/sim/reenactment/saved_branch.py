@@ -11,8 +11,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
-from cluster.sim.branch import Branch
-from cluster.sim.overrides import parse_override
+from cluster.sim.debugging.branch import Branch
+from cluster.sim.debugging.overrides import parse_override
 from cluster.sim.reenactment.fidelity import CLIENTS_DIFFER, format_time
 from cluster.sim.reenactment.plan import Reenactment
 

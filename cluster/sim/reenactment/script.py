@@ -20,7 +20,7 @@ from cluster.sim.reenactment.live_commands import LiveCommand, list_commands
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.start import DEFAULT_RATE, find_profile_policy, list_tuning_changes
 from cluster.telemetry.events import Event, LabOpened
-from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 from cluster.text.escaping import escape_controls
 
 _NodeFault = model.Crash | model.Disk | model.Drift | model.Isolate | model.Pause | model.Skew

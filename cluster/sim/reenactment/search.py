@@ -7,14 +7,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.check.outages import Service
 from cluster.commands import model
 from cluster.commands.script import LINE_TIME_MAX_US
 from cluster.commands.settings import bugs_in
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
-from cluster.sim.lab_clients import LAB_CLIENT_COUNT
+from cluster.debugger.built_in.recorded_run import RecordedRun
+from cluster.sim.faults.schedule import format_timed_command
 from cluster.sim.reenactment.election_cues import Timeout, find_election_cues
 from cluster.sim.reenactment.fidelity import Trial, describe_fidelity
 from cluster.sim.reenactment.gossip_cues import TraceReader
@@ -23,11 +23,11 @@ from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.plan import GossipCues, LineOrigin, LiveOutcome, Reenactment
 from cluster.sim.reenactment.start import find_policy, find_start_state, list_window_commands
 from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_active_faults, list_windows
-from cluster.sim.schedule import format_timed_command
 from cluster.sim.setup import Setup, check_setup
+from cluster.sim.workload.lab_clients import LAB_CLIENT_COUNT
 from cluster.telemetry.events import Event, FaultBegan, LabOpened, RoleReported, RumourLearned, SuspicionChanged
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 
 # Gossip's cost grows with the square of the nodes. Above this, opening takes tens of seconds.
 NODES_MAX: Final = 20

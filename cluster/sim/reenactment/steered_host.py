@@ -12,7 +12,7 @@ from cluster.core.raft.machine import Raft
 from cluster.core.replica import Replica
 from cluster.core.types import MS, Micros, NodeId, Role
 from cluster.sim.environment import SimEnvironment
-from cluster.sim.host import NEVER_US, Host
+from cluster.sim.machines.host import NEVER_US, Host
 
 if TYPE_CHECKING:
     from cluster.sim.world import World

@@ -15,10 +15,10 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import RaftMessage, RequestVote, RequestVoteResponse
 from cluster.core.types import MS, Micros
 from cluster.sim.environment import SimEnvironment
-from cluster.sim.network import Link
+from cluster.sim.machines.network import Link
 
 if TYPE_CHECKING:
-    from cluster.sim.host import Host
+    from cluster.sim.machines.host import Host
     from cluster.sim.world import World
 
 # A simulated gossip message stands for a live one of its kind within this time, which is a fifth of a round.

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.commands import model, parse
+from cluster.scripts.schedule import Execution
 from cluster.sim.reenactment.plan import Reenactment
-from cluster.sim.script_run import ScriptRun
-from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.script.schedule import Execution
+from cluster.sim.scripting.script_run import ScriptRun
+from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 
 if TYPE_CHECKING:
     from cluster.sim.world import World

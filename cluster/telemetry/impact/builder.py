@@ -7,15 +7,15 @@ from collections import Counter
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.bounded import keep_newest
+from cluster.telemetry.event_types.service_report import ServiceReport
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.telemetry.events import FaultBegan, SuspicionChanged
-from cluster.telemetry.freeze import lab_duration_us
 from cluster.telemetry.impact.meter import measure, take_reading, with_totals
 from cluster.telemetry.impact.model import Episode, Harm, Impact, Interval, Level, Reading, Source, Tally
+from cluster.telemetry.reducers.bounded import keep_newest
+from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.run_story.causes import AFTERMATH_US
 from cluster.telemetry.run_story.model import ALONE, Entry, Story, list_effects
-from cluster.telemetry.service_report import ServiceReport
-from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import FAULTS_MAX, PAST_FAULTS_MAX, SAMPLE_INTERVAL_US, ClusterView, PastFault
 
 INTERVALS_MAX = 1_800  # a quarter of an hour

@@ -7,9 +7,9 @@ from math import sqrt
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.freeze import lab_duration_us
+from cluster.telemetry.event_types.service_report import Periods, ServiceReport
 from cluster.telemetry.impact.model import Baseline, Harm, Meter, Reading, Source
-from cluster.telemetry.service_report import Periods, ServiceReport
+from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 
 # Without a workload, silence is only an outage if the last intervals before the fault each had several requests.

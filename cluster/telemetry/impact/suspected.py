@@ -16,9 +16,9 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry import events
-from cluster.telemetry.ground_truth import find_present_truth
 from cluster.telemetry.impact.builder import with_unexplained_suspicion
 from cluster.telemetry.impact.model import Accuracy, SuspectedPeriod, SuspicionHistory
+from cluster.telemetry.queries.ground_truth import find_present_truth
 from cluster.telemetry.view import ClusterView, SuspicionCause
 
 PERIODS_MAX = 600  # of each accuracy; minutes of constant flapping, or about 200 separate faults

@@ -11,7 +11,7 @@ A line gets onto the screen in these steps. Suppose that the leader n1 is partit
        00:02 partition n1 | rest
         └ +153 ms ★ n2 becomes leader of term 2
 
-This story covers a whole run as it happens, whereas `cluster.causes.own.failure_story` afterwards selects the few
+This story covers a whole run as it happens, whereas `cluster.failure_story` afterwards selects the few
 events that show one failed check.
 
 An *entry* is one action and its effects. An effect joins an entry only if the ground truth links the two. Otherwise it

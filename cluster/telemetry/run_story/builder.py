@@ -17,13 +17,15 @@ from cluster.core.raft.membership import Membership
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, Micros, NodeId, Role, sorted_by_number
 from cluster.telemetry import events
-from cluster.telemetry.bounded import truncate_line
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.own_clock import is_misread
-from cluster.telemetry.reach import measure_reach
-from cluster.telemetry.rumours import is_new_rumour
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.violation_text import describe_check
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.leader_request import future_voters
+from cluster.telemetry.queries.own_clock import is_misread
+from cluster.telemetry.queries.reach import measure_reach
+from cluster.telemetry.reducers.bounded import truncate_line
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.rumours import is_new_rumour
 from cluster.telemetry.run_story import causes
 from cluster.telemetry.run_story.model import (
     ALONE,
@@ -37,9 +39,7 @@ from cluster.telemetry.run_story.model import (
     has_effect,
 )
 from cluster.telemetry.run_story.service import on_operations
-from cluster.telemetry.script.leader_request import future_voters
 from cluster.telemetry.view import ClusterView
-from cluster.telemetry.violation_text import describe_check
 from cluster.text.phrases import format_count
 
 _STOPPING_VERBS = frozenset({"pause", "crash", "stop", "power"})

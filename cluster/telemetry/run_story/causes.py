@@ -19,10 +19,10 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry.events import SuspicionChanged
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.overload import overload_delay_us
-from cluster.telemetry.quorum import quorum_size, voters_of
-from cluster.telemetry.reachability import find_blocked_peers, find_unreachable, loses_everything
+from cluster.telemetry.queries.quorum import quorum_size, voters_of
+from cluster.telemetry.queries.reachability import find_blocked_peers, find_unreachable, loses_everything
+from cluster.telemetry.reducers.freeze import lab_duration_us
+from cluster.telemetry.reducers.overload import overload_delay_us
 from cluster.telemetry.run_story.model import ALONE, ActionKind, EffectKind, EntryId, Obstacle
 from cluster.telemetry.view import ClusterView, Rumour
 

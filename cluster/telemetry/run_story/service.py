@@ -5,12 +5,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.core.types import Micros
+from cluster.telemetry.event_types.service_report import Periods
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.telemetry.events import OpsCounted
-from cluster.telemetry.freeze import lab_us, machine_us
+from cluster.telemetry.reducers.freeze import lab_us, machine_us
 from cluster.telemetry.run_story import causes
 from cluster.telemetry.run_story.model import ALONE, Effect, EffectKind, EntryId, Story
-from cluster.telemetry.service_report import Periods
-from cluster.telemetry.traffic import PHASE_RUNNING
 from cluster.telemetry.view import ClusterView
 
 

@@ -8,10 +8,10 @@ from collections.abc import Collection
 
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.rumours import quote_rumour
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.reducers.freeze import lab_duration_us
+from cluster.telemetry.reducers.rumours import quote_rumour
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry
-from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration
 from cluster.text.event_phrases import format_election, format_predicate

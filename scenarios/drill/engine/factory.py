@@ -35,9 +35,9 @@ from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.lab.truth import build_lab_rubric
 from scenarios.drill.scoring.impact_units import describe_batch_for_console
 from scenarios.drill.scoring.rubric import build_rubric
-from scenarios.drill.servers.definition import ServerDrill, plan_server_drill
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.servers.measurements import OUTAGE_GAP_S
+from scenarios.drill.servers.loading.definition import ServerDrill, plan_server_drill
+from scenarios.drill.servers.outcome.measurements import OUTAGE_GAP_S
 from scenarios.drill.trainee.actions import LATEST_RELEASE, SERVER_FAMILY, DrillAction, Verb, is_v1_script
 from scenarios.drill.trainee.console import Console
 from scenarios.drill.trainee.text_prompt import TextPrompt

@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
 from cluster.telemetry.events import OpsCounted
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec

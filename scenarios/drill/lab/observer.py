@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
-from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.reducers.log_lines import LogLine
 from cluster.telemetry.view import ClusterView
 from scenarios.drill.lab.alerts import entries_behind, recent_node_states
 from scenarios.drill.trainee.log_lines import Level, ObservedLine

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.servers.definition import ServerDrill
+from scenarios.drill.servers.loading.definition import ServerDrill
 
 
 def list_detail_candidates(drill: ServerDrill) -> tuple[tuple[str, ...], ...]:

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.passwords import mask_credentials, mask_echoes, mask_passwords
-from cluster.telemetry.traffic import PHASE_RUNNING
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import EffectText, ResultCallback
@@ -33,26 +33,27 @@ from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.server_outcome import AddedOutage, Inspection, Leftover, ServerOutcome, TrialResult
 from scenarios.drill.engine.setting_change import SettingChange
 from scenarios.drill.scoring.ground_truth import GroundTruth, InjectedFault
-from scenarios.drill.servers import measurements, shells
-from scenarios.drill.servers.added_impact import Period, find_added_outages
 from scenarios.drill.servers.alerts import ServerAlertMonitor
-from scenarios.drill.servers.causes_file import HealthCheck, ServerCause
 from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
-from scenarios.drill.servers.command_log import CommandLog
 from scenarios.drill.servers.comparison.recorder import Report, StateRecorder, list_scripts
-from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
-from scenarios.drill.servers.final_steps import FinalSteps
-from scenarios.drill.servers.guard import FOLDER_NAME
-from scenarios.drill.servers.inspection import HEALTH_PATIENCE_S, HEALTH_TIMEOUT_S, find_damage
-from scenarios.drill.servers.leftovers import LeftoverFinder
+from scenarios.drill.servers.loading.causes_file import HealthCheck, ServerCause
+from scenarios.drill.servers.loading.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.moved_lines import MovedLines
 from scenarios.drill.servers.observer import ServerObserver
-from scenarios.drill.servers.operations import Operations
-from scenarios.drill.servers.order_traffic import OrderTraffic
+from scenarios.drill.servers.orders.order_traffic import OrderTraffic
+from scenarios.drill.servers.outcome import measurements
+from scenarios.drill.servers.outcome.added_impact import Period, find_added_outages
+from scenarios.drill.servers.outcome.final_steps import FinalSteps
+from scenarios.drill.servers.outcome.inspection import HEALTH_PATIENCE_S, HEALTH_TIMEOUT_S, find_damage
+from scenarios.drill.servers.outcome.leftovers import LeftoverFinder
+from scenarios.drill.servers.outcome.trial import TRIAL_MAX_S, run_trial
 from scenarios.drill.servers.own.traffic import DriverTraffic
+from scenarios.drill.servers.shell import shells
+from scenarios.drill.servers.shell.command_log import CommandLog
+from scenarios.drill.servers.shell.guard import FOLDER_NAME
+from scenarios.drill.servers.shell.operations import Operations
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Connection, Request, Traffic
-from scenarios.drill.servers.trial import TRIAL_MAX_S, run_trial
 from scenarios.drill.servers.workbench import Workbench, open_lab
 from scenarios.drill.trainee.actions import DrillAction, LineId
 from scenarios.drill.trainee.log_lines import ObservedLine

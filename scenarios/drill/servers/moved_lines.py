@@ -18,11 +18,11 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from scenarios.drill.servers.application import APPLICATION
 from scenarios.drill.servers.changes import plan_changes
-from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
-from scenarios.drill.servers.measurements import CHANGE_LOG, is_evidence
+from scenarios.drill.servers.loading.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.observer import format_for_console
+from scenarios.drill.servers.orders.application import APPLICATION
+from scenarios.drill.servers.outcome.measurements import CHANGE_LOG, is_evidence
 from scenarios.drill.trainee.actions import DrillAction, LineId, Verb
 from scenarios.drill.trainee.log_lines import ObservedLine
 

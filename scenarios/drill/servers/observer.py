@@ -9,12 +9,12 @@ from contextlib import suppress
 from pathlib import Path
 from statistics import fmean
 
-from cluster.external.servers.matching import search
 from cluster.server_file.passwords import mask_credentials
+from cluster.systems.servers.matching import search
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
-from scenarios.drill.servers.application import APPLICATION, Application, Load
-from scenarios.drill.servers.measurements import SHELL_LOG
+from scenarios.drill.servers.orders.application import APPLICATION, Application, Load
+from scenarios.drill.servers.outcome.measurements import SHELL_LOG
 from scenarios.drill.servers.traffic import Request
 from scenarios.drill.trainee.log_lines import Level, ObservedLine
 from scenarios.drill.trainee.observations import (

@@ -11,9 +11,9 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.report.lasting_changes import ChangeCount, count_lasting_changes
 from scenarios.drill.report.saved_drill import SavedDrill
-from scenarios.drill.servers.causes_file import read_causes_file
-from scenarios.drill.servers.definition import NO_SETUP, ServerDrill, Setup, find_files, load_server_drill
-from scenarios.drill.servers.systems import SYSTEMS, normalize_system
+from scenarios.drill.servers.loading.causes_file import read_causes_file
+from scenarios.drill.servers.loading.definition import NO_SETUP, ServerDrill, Setup, find_files, load_server_drill
+from scenarios.drill.servers.loading.systems import SYSTEMS, normalize_system
 
 _EASIEST_FIRST = ("redis", "postgres", "etcd", "patroni")  # Patroni builds on PostgreSQL and etcd
 

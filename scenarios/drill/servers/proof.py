@@ -19,12 +19,12 @@ from scenarios.drill.engine.journal import Journal, Listener
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.server_outcome import TrialResult
 from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
-from scenarios.drill.servers.application import APPLICATION
-from scenarios.drill.servers.causes_file import INVENTED_ORDERS
-from scenarios.drill.servers.definition import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.servers.measurements import ALERT_LOG
-from scenarios.drill.servers.trial import HOST_OVERLOADED
+from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS
+from scenarios.drill.servers.loading.definition import BASELINE_BATCHES, ServerDrill
+from scenarios.drill.servers.orders.application import APPLICATION
+from scenarios.drill.servers.outcome.measurements import ALERT_LOG
+from scenarios.drill.servers.outcome.trial import HOST_OVERLOADED
 
 BATCH_S = 4.0
 UNREPAIRED_BATCHES = 3

@@ -10,13 +10,13 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from cluster.session.commander import LabCommander
+    from cluster.lab.session.commander import LabCommander
     from scenarios.drill.engine.server_outcome import Inspection, ServerOutcome
     from scenarios.drill.servers.alerts import ServerAlertMonitor
-    from scenarios.drill.servers.deployment import Deployment
-    from scenarios.drill.servers.final_steps import FinalSteps
     from scenarios.drill.servers.observer import ServerObserver
-    from scenarios.drill.servers.shells import ScriptResult
+    from scenarios.drill.servers.orders.deployment import Deployment
+    from scenarios.drill.servers.outcome.final_steps import FinalSteps
+    from scenarios.drill.servers.shell.shells import ScriptResult
     from scenarios.drill.servers.workbench import Workbench
 
 FAILED_SHARE_MAX: Final = 0.05

@@ -8,16 +8,16 @@ from contextlib import asynccontextmanager
 
 from msgspec.structs import replace
 
+from cluster.lab.session.commander import LabCommander
+from cluster.lab.session.live import LiveSession
 from cluster.server_file.passwords import mask_credentials
-from cluster.session.commander import LabCommander
-from cluster.session.live import LiveSession
 from cluster.telemetry.specs import LabSpec
-from scenarios.drill.servers import shells, workspace
-from scenarios.drill.servers.application import APPLICATION
-from scenarios.drill.servers.causes_file import fill_placeholders
-from scenarios.drill.servers.definition import ServerDrill
-from scenarios.drill.servers.jobs import install_tasks
-from scenarios.drill.servers.operations import ROUTES, list_infrastructure
+from scenarios.drill.servers.loading.causes_file import fill_placeholders
+from scenarios.drill.servers.loading.definition import ServerDrill
+from scenarios.drill.servers.loading.jobs import install_tasks
+from scenarios.drill.servers.orders.application import APPLICATION
+from scenarios.drill.servers.shell import shells, workspace
+from scenarios.drill.servers.shell.operations import ROUTES, list_infrastructure
 
 
 @asynccontextmanager

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.telemetry.sequence import Actor, Condition, Sequence, Step
+from cluster.telemetry.display.sequence import Actor, Condition, Sequence, Step
 from scenarios.spec.picture import PictureSpec, list_fault_names
 from scenarios.watch.picture.default import find_picture
 from scenarios.watch.picture.faults import add_groups, describe_fault, describe_sides, list_expiries

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Literal
 
-from cluster.telemetry.sequence import Step
+from cluster.telemetry.display.sequence import Step
 from scenarios.records.outcome import fault_name
 from scenarios.watch.picture.rules import Event
 from scenarios.watch.run_view import ObservedFault, RunView

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from cluster.telemetry.sequence import Condition, Step
+from cluster.telemetry.display.sequence import Condition, Step
 from scenarios.spec.picture import PLACEHOLDER, PictureSpec, StepRule
 from scenarios.spec.sources import format_value
 from scenarios.watch.picture.records import list_verdict_records, meets_condition

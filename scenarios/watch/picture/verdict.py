@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.telemetry.sequence import Step, Tone
+from cluster.telemetry.display.sequence import Step, Tone
 from scenarios.records.outcome import ViolationSummary
 from scenarios.spec.view import rule_display_name
 from scenarios.watch.picture.records import VERDICT_FILE

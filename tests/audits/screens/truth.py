@@ -16,15 +16,15 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import MS
-from cluster.sim.lab_reporter import LabReporter
+from cluster.sim.debugging.lab_reporter import LabReporter
+from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.stepped_run import SteppedRun
-from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.events import FaultBegan, FaultEnded, SupervisorTick
-from cluster.telemetry.field_changes import read_fields
 from cluster.telemetry.fold import fold
-from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
-from cluster.telemetry.input_kinds import START
-from cluster.telemetry.turns import FIELDS, ExternalEvent, Turn
+from cluster.telemetry.tracing.field_changes import read_fields
+from cluster.telemetry.tracing.gossip_trace import DetectorUpdate, GossipUpdate
+from cluster.telemetry.tracing.input_kinds import START
+from cluster.telemetry.tracing.turns import FIELDS, ExternalEvent, Turn
 from cluster.telemetry.view import EMPTY
 
 NEVER_US = 1 << 62

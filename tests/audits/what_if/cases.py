@@ -8,12 +8,12 @@ from functools import cached_property
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
-from cluster.sim.debugger import Debugger
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.reenactment.live_run import USED_EVENTS
 from cluster.sim.reenactment.search import reenact
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import FaultBegan, NodeState
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.audits.runs import generate_run
 from tests.audits.what_if.raw_run import RawRun
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from math import inf
 
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.history_line import NOT_SWAPPED
+from cluster.telemetry.history.history_line import NOT_SWAPPED
 
 _NOTICEABLE_US = 100 * MS  # the shortest outage, slow request, and piece of slow time
 _WAIT_MIN_US = 50 * MS  # a redirect to the leader takes less

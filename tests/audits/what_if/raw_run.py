@@ -6,7 +6,7 @@ from cluster.check.invariants.check_quorum import CheckQuorum
 from cluster.check.invariants.pre_vote_quorum import PreVoteQuorum
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged, RoleReported, SuspicionChanged
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.audits.what_if.outages import find_outages_and_slow_time, total_us
 
 ELECTIONS = "elections"

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.core.types import MS
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from tests.audits.what_if.outages import find_outages_and_slow_time
 
 END_MS = 5_000

@@ -8,7 +8,7 @@ import sys
 from collections import Counter
 from dataclasses import dataclass
 
-from cluster.causes.debugger import NotReached, ReadOnlyDebugger
+from cluster.debugger.debugger import NotReached, ReadOnlyDebugger
 from tests.audits.runs import generate_run
 from tests.audits.why.clauses import find_false_clauses
 from tests.audits.why.events import KINDS, Event, list_events

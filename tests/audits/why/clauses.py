@@ -12,8 +12,8 @@ from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, Req
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import MS, SECOND
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.input_kinds import START, TIMER
-from cluster.telemetry.turns import ExternalEvent, LostMessage, Turn
+from cluster.telemetry.tracing.input_kinds import START, TIMER
+from cluster.telemetry.tracing.turns import ExternalEvent, LostMessage, Turn
 from tests.audits.why.events import list_leaderless_periods
 
 DURATION = r"(\d+ ms|\d+\.\d s)"

@@ -12,8 +12,8 @@ from cluster.core.effects import ClientBatch, FromClient
 from cluster.core.kv.ops import Get
 from cluster.core.types import MS
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
-from cluster.telemetry.input_kinds import START
-from cluster.telemetry.turns import ExternalEvent, Turn
+from cluster.telemetry.tracing.input_kinds import START
+from cluster.telemetry.tracing.turns import ExternalEvent, Turn
 
 MOMENTS = ("election", "candidacy", "step-down", "suspicion", "violation")
 # For each lasting state, how long it has lasted when the audit asks. A healthy cluster is far quicker than this.

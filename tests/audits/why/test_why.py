@@ -6,8 +6,8 @@ from collections import defaultdict
 import pytest
 from msgspec.structs import replace
 
-from cluster.causes import blockers
-from cluster.causes.hindrances import Conditions
+from cluster.debugger.answers import blockers
+from cluster.debugger.answers.hindrances import Conditions
 from tests.audits.runs import generate_run
 from tests.audits.why.audit import ask, audit, format_report, judge_run
 from tests.audits.why.events import KINDS

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.check.availability import OUTAGE_MIN_US, Availability, GapMeter, Outage
 from cluster.core.types import MS
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 
 def lines(text: str) -> list[HistoryLine]:

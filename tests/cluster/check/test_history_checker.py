@@ -28,7 +28,7 @@ from cluster.check.register import (
 from cluster.check.register.bounds import Bounds
 from cluster.check.register.linearization_graph import LinearizationGraph
 from cluster.check.register.look_ahead import LookAhead
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, random_history, small_histories
 from tests.cluster.check.objects import Record, Store

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from cluster.check.live_checker import LiveChecker, check
 from cluster.check.register import register
 from cluster.core.errors import ProtocolError
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.check.histories import (
     CorrectRegisters,
     first_inexplicable,

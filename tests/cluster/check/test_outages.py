@@ -5,7 +5,7 @@ from itertools import pairwise
 
 from cluster.check.outages import OutageMeter
 from cluster.core.types import MS
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 
 
 def list_lines(*requests):

@@ -17,7 +17,7 @@ from cluster.commands.tuning import (
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND
-from cluster.supervisor.profiles import PROFILES
+from cluster.lab.supervisor.profiles import PROFILES
 
 
 @pytest.mark.parametrize(

@@ -134,7 +134,7 @@ def test_moved_package_does_not_execute_its_modules_twice(configure):
 def test_moved_program_runs_under_its_old_path(path, configure, tmp_path):
     (tmp_path / "shop/storage/__main__.py").write_text("import sys\nsys.exit(__name__)")
     configure(modules={"shop.drive": "shop.disk", "shop.disk": "shop.storage", "shop.start": "shop.storage.__main__"})
-    with pytest.raises(SystemExit, match="^__main__$"):
+    with pytest.raises(SystemExit, match=r"^__main__$"):
         runpy.run_module(path, run_name="__main__")
 
 

@@ -15,7 +15,7 @@ from cluster.processes.exits import (
     log_size,
     read_log_tail,
 )
-from tests.cluster.supervisor.fakes import fake_lab
+from tests.cluster.lab.supervisor.fakes import fake_lab
 
 GROUP = """\
   + Exception Group Traceback (most recent call last):

@@ -30,7 +30,7 @@ def describe_exit(name):
     return found[0]
 
 channel.sendall(REQUEST_CODEC.encode(Spawn("other", "signal:sigwait", bytes([signal.SIGUSR1]), sys.argv[1])))
-channel.sendall(REQUEST_CODEC.encode(Spawn("node", "cluster.node.process:run", b"", sys.argv[1])))
+channel.sendall(REQUEST_CODEC.encode(Spawn("node", "cluster.lab.node.process:run", b"", sys.argv[1])))
 print(describe_exit("node"))
 channel.sendall(REQUEST_CODEC.encode(Kill("other", signal.SIGTERM)))
 print(describe_exit("other"))

@@ -176,7 +176,7 @@ def test_eligibility_rules_detect_violations() -> None:
         "cluster/x.py", "class Held(msgspec.Struct):\n    token: int\nclass Role(Base, frozen=True): pass"
     )
     assert _unfit(record) == ["Held", "Role"]
-    heir = Source.of("cluster/x.py", "from cluster.sim.clients import Client\nclass Auditor(Client): pass")
+    heir = Source.of("cluster/x.py", "from cluster.sim.workload.clients import Client\nclass Auditor(Client): pass")
     assert _crossing(heir, compiled=False) == ["Auditor"]
     assert not _crossing(heir, compiled=True)
     stray = Source.of(

@@ -10,7 +10,6 @@ import pytest
 
 import cluster
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.external.workloads import WORKLOADS
 from cluster.server_file.config import parse_server_file
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.host import read_host_values, with_search_path
@@ -18,6 +17,7 @@ from cluster.server_file.loading import load_server_file, require_programs
 from cluster.server_file.model import Allocation, Probe, ServerFile
 from cluster.server_file.placeholders import expand_servers
 from cluster.server_file.tables import ServerTable
+from cluster.systems.workloads import WORKLOADS
 
 EXAMPLES = Path(cluster.__file__).parent / "examples"
 DB = '[server.db]\ncommand = ["db"]\nports = ["client", "peer"]\nproxied = ["peer"]\n'

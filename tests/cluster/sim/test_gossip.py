@@ -10,17 +10,17 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.gossip.machine import Gossip
 from cluster.core.types import MS
-from cluster.sim.blame import find_culprit_step
-from cluster.sim.debugger import Debugger
-from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
+from cluster.sim.debugging.blame import find_culprit_step
+from cluster.sim.debugging.debugger import Debugger
+from cluster.sim.repros.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.run_policy import uses_live_gossip_rate
-from cluster.sim.script_parsing import compile_script
+from cluster.sim.scripting.script_parsing import compile_script
 from cluster.sim.setup import STEPS_MAX, Setup, check_setup
 from cluster.sim.stepped_run import SteppedRun
-from cluster.telemetry import gossip_invariants as names
+from cluster.telemetry.event_types import gossip_invariants as names
 from cluster.telemetry.events import RumourLearned, SuspicionChanged, TuningChanged
-from tests.cluster.sim.test_repro_corpus import CORPUS
+from tests.cluster.sim.repros.test_repro_corpus import CORPUS
 from tests.marks import slow_except
 from tui.cli import run as faultline
 

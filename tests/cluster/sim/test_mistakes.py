@@ -7,11 +7,11 @@ import pytest
 
 from cluster.commands.settings import bug_settings
 from cluster.core.types import MS
-from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
+from cluster.sim.repros.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.sweep.seeds import sweep
-from cluster.telemetry.gossip_invariants import (
+from cluster.sim.sweep.seeds import sweep
+from cluster.telemetry.event_types.gossip_invariants import (
     CONVERGENCE,
     DELETED_KEYS,
     DETECTOR_INVARIANTS,

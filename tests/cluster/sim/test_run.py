@@ -14,7 +14,7 @@ from cluster.core.raft.machine import MESSAGE_HANDLERS
 from cluster.core.raft.messages import AppendEntriesResponse
 from cluster.core.raft.state import RaftState
 from cluster.core.types import Micros, NodeId
-from cluster.sim.host import NO_UNHANDLED_EXCEPTIONS
+from cluster.sim.machines.host import NO_UNHANDLED_EXCEPTIONS
 from cluster.sim.run import run
 from cluster.sim.setup import FAULTS, Setup
 from tests.architecture.source import CHECKOUT

@@ -9,9 +9,9 @@ import pytest
 from cluster.core.raft.membership import Membership
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.fold import HANDLERS, fold, fold_all
-from cluster.telemetry.log_lines import LOG_LINES_MAX
+from cluster.telemetry.reducers.log_lines import LOG_LINES_MAX
 from cluster.telemetry.view import (
     CHECKS_MAX,
     CLIENTS_MAX,

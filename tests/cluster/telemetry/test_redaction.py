@@ -2,9 +2,9 @@
 
 import pytest
 
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.event_types.reported_state import StateReported
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor
-from cluster.telemetry.reported_state import StateReported
 
 
 def test_different_values_stay_different_and_equal_ones_equal():

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.core.kv.ops import NO_SESSION, Get, Put, Reply
-from cluster.telemetry.histories import completion_fields, describe_reply
+from cluster.telemetry.history.histories import completion_fields, describe_reply
 
 
 @pytest.mark.parametrize("operation", [Put("k", "v"), Get("k")], ids=["put", "get"])

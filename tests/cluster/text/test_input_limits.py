@@ -5,7 +5,7 @@ import inspect
 import pytest
 
 from cluster.core.types import FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX
-from cluster.session import journal
+from cluster.lab.session import journal
 from cluster.text import input_limits
 from tests.architecture.manual import TABLES
 

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.external.servers.matching import search
+from cluster.systems.servers.matching import search
 from cluster.text.patterns import compile_pattern
 
 

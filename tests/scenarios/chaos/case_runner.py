@@ -29,7 +29,7 @@ from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, 
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
-from tests.cluster.supervisor.labs import ProcessWatcher, children_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of
 from tests.scenarios.chaos.cases import EXTERNAL_SIGNALS, OPERATOR_FAULTS, Case
 from tests.scenarios.faultline_runs import ROOT
 

@@ -14,8 +14,8 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.kit.bus import Bus
-from tests.cluster.backends import servers
 from tests.marks import exhaustive_except
+from tests.scenarios.backends import servers
 from tests.scenarios.kit.buses import bus_of
 
 pytestmark = pytest.mark.processes

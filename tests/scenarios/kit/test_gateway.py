@@ -11,7 +11,7 @@ from typing import Any, cast
 
 import pytest
 
-from scenarios.aggregation.rate_limit_bypass import downstream
+from scenarios.incidents.aggregation.rate_limit_bypass import downstream
 from scenarios.kit import gateway
 from scenarios.kit.limiter import FixedWindows, Limit, Limiter
 from scenarios.kit.process import Process

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from cluster.backends.redis.client import RedisClient
+from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.idempotency import (
     SCHEMA,
     IdempotencyGuard,

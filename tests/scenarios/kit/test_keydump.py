@@ -9,8 +9,8 @@ from typing import cast
 
 import pytest
 
-from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisClient
+from scenarios.backends.redis import embedded
+from scenarios.backends.redis.client import RedisClient
 from scenarios.kit import keydump
 from scenarios.kit.process import Process
 from tests.scenarios.fake_process import FakeProcess, Over

@@ -9,12 +9,12 @@ from typing import cast
 
 import pytest
 
+from scenarios.incidents.suppression.outbox_double_publish.outbox import Outbox
+from scenarios.incidents.suppression.outbox_double_publish.stockkeeper import Stock
+from scenarios.incidents.transactions.saga_no_compensation.bookings import Bookings
 from scenarios.kit.ledger_outbox import Entry
 from scenarios.kit.process import Process
 from scenarios.records import Records
-from scenarios.suppression.outbox_double_publish.outbox import Outbox
-from scenarios.suppression.outbox_double_publish.stockkeeper import Stock
-from scenarios.transactions.saga_no_compensation.bookings import Bookings
 from tests.scenarios.fake_process import FakeProcess, Over
 
 Service = Bookings | Stock | Outbox

@@ -13,10 +13,10 @@ from typing import Any, cast
 import pytest
 from redis.exceptions import ConnectionError as RedisConnectionError
 
-from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisClient
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
+from scenarios.backends.redis import embedded
+from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.proxy import CONNECTIONS_MAX
 from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient, serve
 from scenarios.spec.link_rules import LinkRule

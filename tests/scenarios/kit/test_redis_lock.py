@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import EnvironmentFailed
+from scenarios.backends.redis import embedded
+from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.redis_lock import RedisLock
 
 pytestmark = pytest.mark.processes

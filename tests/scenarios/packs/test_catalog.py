@@ -61,7 +61,7 @@ def test_builtin_name_wins_over_a_directory_and_builtin_path_resolves():
     write_minimal("2")
     assert catalog.resolve_incident("double-refund") == "double-refund"
     assert catalog.resolve_incident("2") == "stale-lock-holder"
-    assert catalog.resolve_incident(str(ROOT / "scenarios/election/stale_lock_holder")) == "stale-lock-holder"
+    assert catalog.resolve_incident(str(ROOT / "scenarios/incidents/election/stale_lock_holder")) == "stale-lock-holder"
     assert catalog.load_pack_specs() == []
 
 

@@ -169,7 +169,9 @@ def test_directory_of_incidents_is_checked_for_duplicate_slugs(capsys):
     assert [(error["file"], error["line"]) for error in errors_of("packs", capsys)] == [("packs/b/incident.toml", 2)]
 
 
-@pytest.mark.parametrize("spec", ["template", pytest.param("election/stale_lock_holder", marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "spec", ["template", pytest.param("incidents/election/stale_lock_holder", marks=pytest.mark.slow)]
+)
 def test_no_value_of_any_key_crashes_validation(spec):
     lines = (ROOT / "scenarios" / spec / "incident.toml").read_text().split("\n")
     for index, line in enumerate(lines):

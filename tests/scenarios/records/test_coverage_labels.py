@@ -14,7 +14,7 @@ pytestmark = pytest.mark.exhaustive
 
 ORACLES = {
     tomllib.loads(spec.read_text())["scenario"]["slug"]: spec.with_name("oracle.py")
-    for spec in Path(scenarios.__file__).parent.glob("*/*/incident.toml")
+    for spec in Path(scenarios.__file__).parent.glob("incidents/*/*/incident.toml")
 }
 
 

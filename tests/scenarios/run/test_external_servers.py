@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.backends.probe import ProbeRequest, ProbeResult
 from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.backends.probe import ProbeRequest, ProbeResult
 from scenarios.catalog import load_incident
 from scenarios.run.external_servers import (
     check_external_servers,

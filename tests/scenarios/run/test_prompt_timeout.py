@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from cluster.clock import lab_clock
-from cluster.workload import run_clock
+from cluster.lab.workload import run_clock
 from scenarios.run import freeze
 from scenarios.run.fault_prompt import FaultPrompt
 from scenarios.run.freeze import RunFreezer

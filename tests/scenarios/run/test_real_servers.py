@@ -20,10 +20,10 @@ from scenarios.run.runner import run
 from scenarios.spec.backends import needed_backends
 from scenarios.spec.model import IncidentSpec
 from scenarios.watch.request import RunOptions
-from tests.cluster.backends.etcd.guarded import ENCODED, PASSWORD, USER, guard_server
-from tests.cluster.backends.etcd.real import DEFAULT_TIMERS, etcd_running
-from tests.cluster.backends.servers import mosquitto, redis_server
 from tests.programs import needs, require
+from tests.scenarios.backends.etcd.guarded import ENCODED, PASSWORD, USER, guard_server
+from tests.scenarios.backends.etcd.real import DEFAULT_TIMERS, etcd_running
+from tests.scenarios.backends.servers import mosquitto, redis_server
 from tests.scenarios.faultline_runs import faultline
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(300)]

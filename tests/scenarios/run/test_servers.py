@@ -9,10 +9,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from cluster.backends.etcd.embedded import RaftGroup
-from cluster.backends.group import KINDS, Group, load_backend_kind
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
+from scenarios.backends.etcd.embedded import RaftGroup
+from scenarios.backends.group import KINDS, Group, load_backend_kind
 from scenarios.records import RunParams
 from scenarios.run.backend_overrides import check_packages, parse_backend_overrides
 from scenarios.run.servers import PeerLinkInjector, Servers, prepare_servers

@@ -18,7 +18,7 @@ from scenarios.spec.parser import parse_spec
 pytestmark = pytest.mark.exhaustive
 
 ROOT = Path(scenarios.__file__).parent
-SPEC = (ROOT / "aggregation" / "cms_collateral" / "incident.toml").read_text(encoding="utf-8")
+SPEC = (ROOT / "incidents/aggregation/cms_collateral/incident.toml").read_text(encoding="utf-8")
 SPEC = re.sub(r"(?s)\[view\.picture\].*(?=\[demo\])", "", SPEC)  # a picture's keys never had other names
 RELEASED_NAMES = {
     "[[process]]": "[[proc]]",
@@ -97,7 +97,7 @@ def test_both_names_in_one_table_are_rejected():
 
 def spec_with_fault(verb: str, fields: str = "", trigger: str = "begin") -> str:
     """Return a spec that ends with a link fault and a demo caption."""
-    path = ROOT / "election" / "stale_lock_holder" / "incident.toml"
+    path = ROOT / "incidents/election/stale_lock_holder/incident.toml"
     return f"""{path.read_text(encoding="utf-8")}
 [[link]]
 src = "w2"

@@ -14,7 +14,7 @@ from scenarios.spec.parser import parse_spec
 
 pytestmark = pytest.mark.exhaustive
 
-FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
+FILE = Path(scenarios.__file__).parent / "incidents/election/stale_lock_holder/incident.toml"
 BEFORE, _, _REST = FILE.read_text(encoding="utf-8").partition("[[fault]]")
 AFTER = _REST[_REST.index("[verdict]") :]
 LINKS = """

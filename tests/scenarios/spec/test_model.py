@@ -20,7 +20,7 @@ from scenarios.verdict.matrix import name_of_run, skip_reason_by_run
 
 pytestmark = pytest.mark.exhaustive
 
-FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
+FILE = Path(scenarios.__file__).parent / "incidents/election/stale_lock_holder/incident.toml"
 TEXT = FILE.read_text(encoding="utf-8")
 
 

@@ -17,7 +17,7 @@ from scenarios.spec.view_matching import meets_conditions, parse_show
 
 pytestmark = pytest.mark.exhaustive
 
-ROOT = Path(scenarios.__file__).parent
+ROOT = Path(scenarios.__file__).parent / "incidents"
 TEXT = (ROOT / "election/stale_lock_holder/incident.toml").read_text(encoding="utf-8")
 RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="utf-8")
 

@@ -23,7 +23,7 @@ from scenarios.verdict.matrix import (
 
 pytestmark = pytest.mark.exhaustive
 
-TEXT = (Path(scenarios.__file__).parent / "election/stale_lock_holder/incident.toml").read_text(encoding="utf-8")
+TEXT = (Path(scenarios.__file__).parent / "incidents/election/stale_lock_holder/incident.toml").read_text("utf-8")
 
 
 def with_matrix(rows: str, columns: str, more: str = "") -> IncidentSpec:

@@ -24,7 +24,7 @@ from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from scenarios.watch.window import describe_window_position
-from tests.cluster.supervisor.labs import ProcessWatcher, children_of, zygote_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of, zygote_of
 from tests.scenarios.faultline_runs import ROOT
 
 pytestmark = pytest.mark.processes

@@ -12,9 +12,9 @@ import click
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.external.server_spec import build_server_spec
-from cluster.external.sim.plan import build_plan
-from cluster.sweep.options import parse_fault_kinds
+from cluster.sim.sweep.options import parse_fault_kinds
+from cluster.systems.server_spec import build_server_spec
+from cluster.systems.sim.plan import build_plan
 from cluster.telemetry.specs import UserNodeOptions
 from tui.cli import COMMAND_MODULES, HELP_SECTIONS, run
 from tui.cli.own.options import parse_nemesis

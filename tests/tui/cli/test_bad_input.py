@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given, settings
 from msgspec.structs import replace
 
-from cluster.session.recording_format import CURRENT_HEADER
+from cluster.lab.session.recording_format import CURRENT_HEADER
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load_incident
 from scenarios.drill.engine.log import Remark

@@ -10,8 +10,8 @@ from pathlib import Path
 import click
 import pytest
 
-from cluster.talks.loading import SHIPPED_TALKS
 from scenarios.catalog import load_specs
+from scenarios.talks.loading import SHIPPED_TALKS
 from tui.cli import faultline
 from tui.cli.drill.choice import choose_incident
 from tui.cli.menu import entries, recordings

@@ -8,8 +8,8 @@ import pytest
 
 from cluster.commands.script import parse_script_lines
 from cluster.core.errors import UsageError
-from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.script.results import ScriptTracker
+from cluster.scripts.results import ScriptTracker
+from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.view import EMPTY
 from tests.tui import sample_views
 from tests.tui.fake_session import FakeSession

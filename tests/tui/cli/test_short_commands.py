@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.talks.loading import SHIPPED_TALKS, shipped_talk_path
 from scenarios.packs.registry import REGISTRY
+from scenarios.talks.loading import SHIPPED_TALKS, shipped_talk_path
 from tui.cli import run
 from tui.cli.own.examples import EXAMPLES_DIR, find_shipped_server
 

@@ -16,11 +16,11 @@ pytestmark = pytest.mark.exhaustive
 RECORDING = ROOT / "tests/released/39103c26/recording-1.flt"
 
 SCREENS = ("textual", "rich.console", "tui.app", "tui.shell", "tui.modes.registry")
-DEBUGGER = ("cluster.causes.debugger", "cluster.causes.lab", "cluster.causes.raft")
+DEBUGGER = ("cluster.debugger.debugger", "cluster.debugger.built_in", "cluster.debugger.raft")
 BUILT_IN_SIMULATOR = ("cluster.sim.world", "cluster.core.replica")
-PROGRAM_SIMULATOR = ("cluster.external.sim",)
-SERVERS = ("cluster.external.servers.cluster", "cluster.external.sim.servers.sandbox")
-DECODERS = ("cluster.net.decoding.connection",)
+PROGRAM_SIMULATOR = ("cluster.systems.sim",)
+SERVERS = ("cluster.systems.servers.cluster", "cluster.systems.sim.servers.sandbox")
+DECODERS = ("cluster.systems.decoding.connection",)
 SIMULATORS = (*BUILT_IN_SIMULATOR, *PROGRAM_SIMULATOR)
 INCIDENTS = ("scenarios.catalog", "scenarios.drill")
 
@@ -34,19 +34,19 @@ COMMANDS = {
     ),
     "debug": (
         ["debug", "4", "--steps=1", "--nodes=3", "--do=step"],
-        "cluster.sim.debugger",
+        "cluster.sim.debugging.debugger",
         (*SCREENS, *PROGRAM_SIMULATOR, *INCIDENTS, "asyncio"),
     ),
     "export": (
         ["export", RECORDING, "--to=history"],
-        "cluster.session.recording",
+        "cluster.lab.session.recording",
         (*SCREENS, *DEBUGGER, *SIMULATORS, *INCIDENTS, "asyncio"),
     ),
-    "check": (["check", RECORDING], "cluster.session.recording", (*SCREENS, *DEBUGGER, *SIMULATORS, *INCIDENTS)),
+    "check": (["check", RECORDING], "cluster.lab.session.recording", (*SCREENS, *DEBUGGER, *SIMULATORS, *INCIDENTS)),
     "validate": (
         ["validate", "stale-lock-holder"],
-        "scenarios.election.stale_lock_holder",
-        (*SCREENS, *DEBUGGER, *SIMULATORS, "scenarios.quorum.stale_config_read"),
+        "scenarios.incidents.election.stale_lock_holder",
+        (*SCREENS, *DEBUGGER, *SIMULATORS, "scenarios.incidents.quorum.stale_config_read"),
     ),
 }
 # Code that runs in real time or starts programs is only imported: its modules, and those that they must not import.
@@ -58,11 +58,11 @@ ENTRY_POINTS = {
         (*SCREENS, *DEBUGGER, *BUILT_IN_SIMULATOR, *SERVERS, *DECODERS, "tui.browser"),
     ),
     "sim --repro": ("tui.cli.debug.sim_repro", (*SCREENS, *DEBUGGER, *PROGRAM_SIMULATOR)),
-    "app": ("tui.cli.app.app", ("textual", *DEBUGGER, *BUILT_IN_SIMULATOR, "cluster.session")),
+    "app": ("tui.cli.app.app", ("textual", *DEBUGGER, *BUILT_IN_SIMULATOR, "cluster.lab.session")),
     "run": ("tui.cli.incident.run, scenarios.run.runner", (*SCREENS, *DEBUGGER, *SIMULATORS, "importlib.metadata")),
-    "supervisor": ("cluster.supervisor_main.process", ("tui", "cluster.external", "cluster.server_file.host")),
-    "supervisor of own": ("cluster.external.lab.executor", (*DEBUGGER, *SIMULATORS, *DECODERS)),
-    "drill shell": ("scenarios.drill.servers.guard", ("asyncio", "cluster.telemetry", "tui")),
+    "supervisor": ("cluster.supervisor_main.process", ("tui", "cluster.systems", "cluster.server_file.host")),
+    "supervisor of own": ("cluster.systems.live.executor", (*DEBUGGER, *SIMULATORS, *DECODERS)),
+    "drill shell": ("scenarios.drill.servers.shell.guard", ("asyncio", "cluster.telemetry", "tui")),
 }
 
 

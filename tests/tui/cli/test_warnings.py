@@ -7,7 +7,7 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from cluster.session.journal import Journal
+from cluster.lab.session.journal import Journal
 from cluster.telemetry import events as e
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops
 from tui.cli import run

@@ -7,12 +7,12 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.core.types import SECOND
-from cluster.session.playback import Playback, Recording
+from cluster.debugger.debugger import ReadOnlyDebugger
+from cluster.lab.session.playback import Playback, Recording
 from cluster.telemetry.view import EMPTY, ClusterView
 from scenarios.catalog import load_incident
-from tests.cluster.causes.own.sample_lab import SampleLab
+from tests.cluster.debugger.systems.sample_lab import SampleLab
 from tests.tui.builders import ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.drill_views import MOMENTS, FakeDrill

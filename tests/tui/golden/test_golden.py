@@ -8,7 +8,7 @@ import pytest
 
 from cluster.telemetry.view import ClusterView
 from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, Scene, golden_path, render_scene
-from tui.shell.painter import Painter
+from tui.shell.painting.painter import Painter
 from tui.state import UiState
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.preflight]

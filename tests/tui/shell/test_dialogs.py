@@ -19,7 +19,7 @@ from tui.modes.demo.state import DemoState
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.state import LabState
 from tui.shell.config import load_config
-from tui.shell.help_screen import HelpScreen
+from tui.shell.help.help_screen import HelpScreen
 from tui.shell.overlays import ConfirmScreen
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState

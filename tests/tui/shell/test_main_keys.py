@@ -29,8 +29,8 @@ from tui.modes.registry import load_modes, load_user_node_modes
 from tui.modes.talk.controller import Presentation
 from tui.modes.talk.mode import TalkMode
 from tui.modes.talk.view import TalkView
-from tui.shell.help_entries import main_entries
-from tui.shell.help_layout import first_page_rows
+from tui.shell.help.help_entries import main_entries
+from tui.shell.help.help_layout import first_page_rows
 from tui.shell.mode import Mode
 from tui.shell.mode_set import ModeSet
 from tui.shell.screen import ModeScreen

@@ -10,7 +10,7 @@ from cluster.telemetry.fold import fold_all
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES, ui_state
 from tests.tui.stub_panes import PANES
-from tui.shell.painter import Painter
+from tui.shell.painting.painter import Painter
 from tui.shell.privacy import redact_paths
 from tui.state import UiState
 from tui.widgets.drawing.spans import SECOND_US

@@ -3,8 +3,8 @@ from __future__ import annotations
 import pytest
 
 from cluster.telemetry import events as e
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.roster import build_roster
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.queries.roster import build_roster
 from tests.tui.builders import running_context, ui_state
 from tests.tui.modes.own import sample_servers
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, split_brain

@@ -14,7 +14,7 @@ from tests.released.samples import FIFTH, unpacked
 from tests.tui.web.browser import TIMEOUT_MS, in_browser_loop, wait_for_text
 from tui.browser.slides import Slide, build_page
 from tui.cli import run
-from tui.shell.theming import load_styles
+from tui.shell.painting.theming import load_styles
 
 pytestmark = pytest.mark.exhaustive
 

@@ -12,8 +12,8 @@ import pytest
 from playwright.async_api import expect
 from textual.pilot import Pilot
 
-from cluster.talks.loading import load_talk
-from cluster.talks.recorded import RecordedPerformance, recording_path
+from scenarios.talks.loading import load_talk
+from scenarios.talks.recorded import RecordedPerformance, recording_path
 from tests.released.samples import FIFTH, unpacked
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts

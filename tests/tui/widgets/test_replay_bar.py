@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.telemetry.outline import Chapter, LeaderSpan, Outline, PlaybackProgress, SearchMatches
+from cluster.telemetry.replay.outline import Chapter, LeaderSpan, Outline, PlaybackProgress, SearchMatches
 from cluster.text.event_phrases import format_election
 from tests.tui.row_text import lines, style_of
 from tui.state import StatusText, UiState

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from cluster.telemetry.sequence import Actor, Sequence, Step
+from cluster.telemetry.display.sequence import Actor, Sequence, Step
 from tests.tui.row_text import lines
 from tui.widgets.sequence import render_sequence
 

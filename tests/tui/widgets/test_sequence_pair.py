@@ -4,7 +4,7 @@ import re
 
 from rich.cells import cell_len
 
-from cluster.telemetry.sequence import Actor, Sequence, Step
+from cluster.telemetry.display.sequence import Actor, Sequence, Step
 from tests.tui.row_text import lines
 from tui.widgets.sequence_pair import render_pair, should_pair
 

@@ -13,7 +13,7 @@ from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
 from tests.tui.stub_panes import PANES
 from tui.modes.lab.panes.status import status_rows
-from tui.shell.footer import key_rows, prompt_rows
+from tui.shell.painting.footer import key_rows, prompt_rows
 from tui.state import PreviewLine, Prompt, Row, StatusText, UiState
 from tui.widgets.contrast import contrast_ratio
 from tui.widgets.drawing.glyphs import STYLES

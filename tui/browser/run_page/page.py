@@ -11,14 +11,14 @@ from itertools import groupby, islice
 from string import Template
 
 from cluster import __version__
-from cluster.causes.own.diagnosis import Diagnosis, summarize_experiments
-from cluster.causes.own.failure_story.builder import build_failure_story
-from cluster.causes.own.failure_story.model import FailureStory
+from cluster.failure_story.builder import build_failure_story
+from cluster.failure_story.diagnosis import Diagnosis, summarize_experiments
+from cluster.failure_story.model import FailureStory
+from cluster.reports.user_node_report import list_warnings
 from cluster.runtime.platform.system import describe_system
 from cluster.server_file.passwords import mask_credentials, mask_passwords, mask_sentence
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.user_node_report import list_warnings
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import escape_xml
 from tui.browser.run_page.charts import draw_latencies, draw_witness

@@ -7,9 +7,9 @@ from pathlib import PurePath
 
 from msgspec.structs import replace
 
-from cluster.causes.own.application.wording import build_request_arrow, build_response_arrow
-from cluster.causes.own.failure_story.model import FailureStory, StoryLine
-from cluster.telemetry.sequence import Actor, Condition, Sequence, Step, Tone
+from cluster.debugger.systems.requests.wording import build_request_arrow, build_response_arrow
+from cluster.failure_story.model import FailureStory, StoryLine
+from cluster.telemetry.display.sequence import Actor, Condition, Sequence, Step, Tone
 from tui.browser.run_page.timeline import Timeline
 from tui.widgets.sequence import render_sequence
 

@@ -7,17 +7,17 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.causes.own.failure_story.records import StoryRecords
-from cluster.causes.own.missed_writes import list_missed_writes
 from cluster.commands import display_command
 from cluster.commands.script import ScriptLine
+from cluster.failure_story.missed_writes import list_missed_writes
+from cluster.failure_story.records import StoryRecords
 from cluster.telemetry import events as e
-from cluster.telemetry import traffic
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.reported_state import StateReported
 from cluster.telemetry.fold import fold
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
-from cluster.telemetry.reported_state import StateReported
-from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
+from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.view import EMPTY
 
 _CLOCK_ERROR_S = 0.05  # the checker measures a freeze with its own clock

@@ -1,4 +1,4 @@
-"""`faultline app`: try every fault at every request of an application. See `cluster.external.app`."""
+"""`faultline app`: try every fault at every request of an application. See `cluster.systems.trials`."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ import click
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.external.app.runs import Runner
-from cluster.external.app.simulated import SimulatedRunner
-from cluster.external.app.sweep import PAUSE_US, WORK_US, TableOptions, TableSweep, check_file
-from cluster.external.server_spec import NO_WORKLOAD, build_server_spec, load_servers
-from cluster.external.sim.runtimes.native.build import explain_unavailable
-from cluster.external.sim.search.sweep import open_servers
-from cluster.external.sim.servers.files import load_simulated_servers
-from cluster.external.targets import kind_of
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.loading import is_server_file
 from cluster.server_file.passwords import MASK, mask_passwords
+from cluster.systems.server_spec import NO_WORKLOAD, build_server_spec, load_servers
+from cluster.systems.sim.runtimes.native.build import explain_unavailable
+from cluster.systems.sim.search.sweep import open_servers
+from cluster.systems.sim.servers.files import load_simulated_servers
+from cluster.systems.targets import kind_of
+from cluster.systems.trials.runs import Runner
+from cluster.systems.trials.simulated import SimulatedRunner
+from cluster.systems.trials.sweep import PAUSE_US, WORK_US, TableOptions, TableSweep, check_file
 from cluster.telemetry.specs import SEED_MAX
 from cluster.telemetry.verdict import ExitCode
 from tui.cli.app.commands import Commands
@@ -186,7 +186,7 @@ def _choose_jobs(options: Mapping[str, Any], *, is_real_time: bool) -> int:
 @contextmanager
 def _open_runner(path: str, params: Mapping[str, str], seed: int, *, is_real_time: bool) -> Iterator[Runner]:
     if is_real_time:
-        from cluster.external.app.real_time import RealTimeRunner  # a simulation starts faster without it
+        from cluster.systems.trials.real_time import RealTimeRunner  # a simulation starts faster without it
 
         yield RealTimeRunner(build_server_spec(path, workload=NO_WORKLOAD, params=params, seed=seed))
         return

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from cluster.external.app.plan import Cell
-from cluster.external.app.story import CellStory
-from cluster.external.app.table import Failure, Table
+from cluster.systems.trials.plan import Cell
+from cluster.systems.trials.story import CellStory
+from cluster.systems.trials.table import Failure, Table
 from tui.cli.app import wording
 from tui.cli.app.unseen import explain_unseen
 

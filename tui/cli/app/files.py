@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from cluster.causes.own.diagnosis import Diagnosis
 from cluster.core.errors import UsageError
-from cluster.external.app.runs import Run, Runner
-from cluster.external.app.table import Failure, Table
-from cluster.telemetry.check_names import display_check
+from cluster.failure_story.diagnosis import Diagnosis
+from cluster.systems.trials.runs import Run, Runner
+from cluster.systems.trials.table import Failure, Table
+from cluster.telemetry.display.check_names import display_check
 from cluster.text.output_files import require_writable, write_atomically
 from tui.browser.run_page.page import Page
 from tui.browser.run_page.timeline import Timeline

@@ -6,10 +6,10 @@ import sys
 from collections.abc import Iterator
 from typing import Final
 
-from cluster.external.app.exit_log import ExitLog
-from cluster.external.app.story import CellStory
-from cluster.external.app.table import Failure, Table
 from cluster.runtime.standard_streams import TerminalText
+from cluster.systems.trials.exit_log import ExitLog
+from cluster.systems.trials.story import CellStory
+from cluster.systems.trials.table import Failure, Table
 from cluster.telemetry.verdict import Verdict
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.external.app.unseen import UnseenRoute
+from cluster.systems.trials.unseen import UnseenRoute
 
 
 def describe_unseen(route: UnseenRoute) -> str:

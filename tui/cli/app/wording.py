@@ -6,11 +6,11 @@ from collections import defaultdict
 from typing import Final
 
 from cluster.core.types import SECOND
-from cluster.external.app.plan import Cell, Column
-from cluster.external.app.runs import format_length
-from cluster.external.app.story import Mark
-from cluster.external.app.table import Failure, Table
-from cluster.telemetry.check_names import display_check
+from cluster.systems.trials.plan import Cell, Column
+from cluster.systems.trials.runs import format_length
+from cluster.systems.trials.story import Mark
+from cluster.systems.trials.table import Failure, Table
+from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import ExitCode, RunVerdict
 from cluster.text.phrases import format_count, join_words
 from tui.cli.app.unseen import explain_unseen

@@ -1,6 +1,6 @@
 """`faultline check HISTORY…`: check client histories for consistency anomalies and show a small counterexample.
 
-`cluster.session.history_files` reads and checks each history. `check_log` reports on the log of a Raft.
+`cluster.lab.session.history_files` reads and checks each history. `check_log` reports on the log of a Raft.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ from cluster.check.reporting.workloads import WorkloadReport
 from cluster.check.workloads import consistency
 from cluster.check.workloads.registry import WORKLOADS
 from cluster.core.errors import UsageError
-from cluster.external.logs.files import INSTRUCTIONS, open_input
+from cluster.lab.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
+from cluster.lab.session.history_input import source_name
 from cluster.runtime.platform.system import usable_core_count
-from cluster.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
-from cluster.session.history_input import source_name
+from cluster.systems.logs.files import INSTRUCTIONS, open_input
 from cluster.telemetry.verdict import ExitCode
 from cluster.text.input_files import RECORDING_MAGIC, starts_with
 from cluster.text.input_limits import MIB

@@ -6,16 +6,16 @@ import shlex
 import sys
 from typing import Any
 
-from cluster.causes.own.failure_story.model import FailureStory
 from cluster.check.states.members import Ignored
 from cluster.check.states.runner import Case
 from cluster.core.errors import UsageError
-from cluster.external.logs.checking import FailedTest, LogReport, check_log
-from cluster.external.logs.files import Input
-from cluster.external.logs.journal import Journal
+from cluster.failure_story.model import FailureStory
+from cluster.reports.unchecked import describe_unchecked
 from cluster.runtime.standard_streams import TerminalText
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.unchecked import describe_unchecked
+from cluster.systems.logs.checking import FailedTest, LogReport, check_log
+from cluster.systems.logs.files import Input
+from cluster.systems.logs.journal import Journal
+from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count

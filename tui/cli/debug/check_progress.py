@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from typing import TextIO
 
 from cluster.check.formats.entry import HistoryEntry
-from cluster.session.history_files import CheckObserver
+from cluster.lab.session.history_files import CheckObserver
 
 FIRST_REPORT_DELAY_S = 2.0
 _TERMINAL_INTERVAL_S = 0.2

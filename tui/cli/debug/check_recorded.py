@@ -6,7 +6,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
-from cluster.session.recording import Recording
+from cluster.lab.session.recording import Recording
 from cluster.telemetry.events import CheckStatusChanged, LabOpened
 
 _LABELS = {OK: "passed", VIOLATED: "failed"}

@@ -41,13 +41,13 @@ from tui.modes.picture.formats import add_drawn_formats
 from tui.option_types import Duration, keep_going_option, list_given_options, log_test_option, set_option
 
 if TYPE_CHECKING:
-    from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.commands.script import ScriptLine
-    from cluster.external.logs.debugging import LogRun
-    from cluster.external.sim.repros.repro import Program, ProgramRepro
-    from cluster.session.recording import Recording
-    from cluster.sim.debugger import Debugger
-    from cluster.telemetry.skips import RunWarning
+    from cluster.debugger.debugger import ReadOnlyDebugger
+    from cluster.lab.session.recording import Recording
+    from cluster.reports.skips import RunWarning
+    from cluster.sim.debugging.debugger import Debugger
+    from cluster.systems.logs.debugging import LogRun
+    from cluster.systems.sim.repros.repro import Program, ProgramRepro
     from tui.web.settings import ShareSettings
 
 # Runs the debugger with its opening notices and a source of extra JSON fields, and returns the exit code.
@@ -242,10 +242,10 @@ def command(
             "nothing to debug: pass a seed (such as 4), a repro file or a recording, or use --live to debug a real "
             "cluster"
         )
-    from cluster.session.recording import Recording
-    from cluster.sim.debugger import Debugger
-    from cluster.sweep.options import build_template
-    from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
+    from cluster.lab.session.recording import Recording
+    from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
+    from cluster.sim.debugging.debugger import Debugger
+    from cluster.sim.sweep.options import build_template
     from tui.cli.debug.script_debug import fit_step_limit
 
     debugger: ReadOnlyDebugger[Any]
@@ -279,7 +279,7 @@ def command(
         debugger = Debugger(fit_step_limit(setup, lines), _write_output_file)
         source = f"seed {target}"
     elif not program and (log := _open_log(target, test)):
-        from cluster.external.logs.debugging import LogDebugger
+        from cluster.systems.logs.debugging import LogDebugger
 
         _reject_options(ctx, "cannot be used with a log", ("test",))
         debugger = LogDebugger(log, _write_output_file)
@@ -361,7 +361,7 @@ def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
 
 def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[TuningChange, ...]) -> LabSpec:
     """Build the spec that `faultline live` would use, with message tracing enabled from the start."""
-    from cluster.supervisor.profiles import check_spec
+    from cluster.lab.supervisor.profiles import check_spec
 
     if seed and not (seed.isascii() and seed.isdigit() and int(seed) <= SEED_MAX):
         raise UsageError(
@@ -380,7 +380,7 @@ def _write_output_file(name: str, data: bytes) -> None:
 
 def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
     """Return the setup with the script at `path`, if there is one, and the script's lines."""
-    from cluster.sim.script_parsing import encode_script, parse_simulated_script
+    from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
 
     if not path:
         return setup, []
@@ -393,7 +393,7 @@ def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
 
 
 def _is_recording(path: str) -> bool:
-    from cluster.session.recording_format import HEADER_PREFIX
+    from cluster.lab.session.recording_format import HEADER_PREFIX
 
     return starts_with(path, HEADER_PREFIX)
 
@@ -405,13 +405,13 @@ def _open_recording(
 
     Raise `UsageError` if the recording has no messages.
     """
-    from cluster.causes.debugger import ReadOnlyDebugger
-    from cluster.causes.own.application.debugger import RequestDebugger
-    from cluster.causes.own.run import ObservedRun
-    from cluster.session.recorded_trace import load_observed_run, load_recorded_run
+    from cluster.debugger.debugger import ReadOnlyDebugger
+    from cluster.debugger.systems.requests.debugger import RequestDebugger
+    from cluster.debugger.systems.run import ObservedRun
+    from cluster.lab.session.recorded_trace import load_observed_run, load_recorded_run
+    from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
+    from cluster.telemetry.event_types.traffic import KIND_USER_NODES
     from cluster.telemetry.events import LabOpened
-    from cluster.telemetry.skips import INCOMPLETE_FILE, RunWarning
-    from cluster.telemetry.traffic import KIND_USER_NODES
 
     try:
         # Shrinking removes operations on purpose, so a repro gets no warning about what it did not test.
@@ -432,9 +432,9 @@ def _open_recording(
 
 
 def _reenact(path: str, fault_id: int) -> Setup:
-    from cluster.session.recorded_reenactment import reenact_recording
-    from cluster.session.recording import Recording
-    from cluster.telemetry.skips import INCOMPLETE_FILE
+    from cluster.lab.session.recorded_reenactment import reenact_recording
+    from cluster.lab.session.recording import Recording
+    from cluster.reports.skips import INCOMPLETE_FILE
 
     def show_progress(text: str) -> None:
         if sys.stderr.isatty():
@@ -453,8 +453,8 @@ def _reenact(path: str, fault_id: int) -> Setup:
 
 def _open_log(path: str, test: str) -> LogRun | None:
     """Return None unless `path` is a file with state lines. A repro is one JSON document, which can quote some."""
-    from cluster.external.logs.debugging import LogRun
-    from cluster.external.logs.files import open_input
+    from cluster.systems.logs.debugging import LogRun
+    from cluster.systems.logs.files import open_input
 
     if not Path(path).is_file():
         return None
@@ -479,9 +479,9 @@ def _open_repro(
     ctx: click.Context, path: str, program: Sequence[str], *, rerun: bool
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Open a repro at its violation. Return the debugger, and a warning if the replay differs from the stored run."""
-    from cluster.sim.debugger import Debugger
-    from cluster.sim.repro import Repro, is_same_run, try_replay
-    from cluster.sim.repro_format import REPRO_BYTES_MAX
+    from cluster.sim.debugging.debugger import Debugger
+    from cluster.sim.repros.repro import Repro, is_same_run, try_replay
+    from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
     from tui.cli.debug.repro_files import decode_any_repro, divergence_note, has_usable_recording, open_stored_recording
 
     data = read_input(path, REPRO_BYTES_MAX)
@@ -514,9 +514,9 @@ def _open_program_repro(
     ctx: click.Context, repro: ProgramRepro, path: str, argv: Sequence[str], *, rerun: bool
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
-    from cluster.external.sim.debugger.program import ProgramDebugger
-    from cluster.external.sim.repros.repro import check_replay, check_servers, explain_difference
-    from cluster.external.targets import kind_of
+    from cluster.systems.sim.debugger.program import ProgramDebugger
+    from cluster.systems.sim.repros.repro import check_replay, check_servers, explain_difference
+    from cluster.systems.targets import kind_of
     from tui.cli.debug.repro_files import open_stored_recording
 
     kind = kind_of(repro.setup.options.servers)
@@ -543,8 +543,8 @@ def _open_program_repro(
 def _open_named_program(
     ctx: click.Context, repro: ProgramRepro, argv: Sequence[str]
 ) -> AbstractContextManager[Program]:
-    from cluster.external.sim.run.state_options import parse_state_options
-    from cluster.external.sim.search.sweep import open_program, open_servers
+    from cluster.systems.sim.run.state_options import parse_state_options
+    from cluster.systems.sim.search.sweep import open_program, open_servers
     from tui.cli.debug.sim_servers import load_server_argument
     from tui.cli.own.lab_spec import parse_param
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from cluster.processes.limits import check_limits
-from cluster.sweep.engines import Engine, process_pool_engine, serial_engine
+from cluster.sim.sweep.engines import Engine, process_pool_engine, serial_engine
 
 
 def create_engine(address: str, jobs: int) -> Engine:
     """Return the engine that distributes the runs: Dask if `address` is set, else this process or a process pool."""
     if address:
-        from cluster.sweep.dask_engine import cluster_engine
+        from cluster.sim.sweep.dask_engine import cluster_engine
 
         return cluster_engine(address)
     if jobs == 1:

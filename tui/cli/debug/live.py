@@ -12,16 +12,16 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from cluster.causes.debugger import CommandResult, WriteFile
 from cluster.core.types import Micros
+from cluster.debugger.debugger import CommandResult, WriteFile
 from cluster.telemetry.specs import LabSpec
 from tui.cli.debug.text import run_and_report
 from tui.cli.exits import GOOD, print_error
 from tui.modes.picture.formats import add_drawn_formats
 
 if TYPE_CHECKING:
-    from cluster.causes.lab.recorded_run import RecordedRun
-    from cluster.session.live_debugger import LiveDebugger
+    from cluster.debugger.built_in.recorded_run import RecordedRun
+    from cluster.lab.session.live_debugger import LiveDebugger
 
 T = TypeVar("T")
 
@@ -50,7 +50,7 @@ def run_live_commands(
 @contextmanager
 def _run_lab_in_thread(spec: LabSpec, write_file: WriteFile, run_limit_us: Micros) -> Iterator[_BlockingDebugger]:
     """Run a lab on a background thread, so that its events are received while the prompt waits for input."""
-    from cluster.session.live_debugger import open_live_debugger
+    from cluster.lab.session.live_debugger import open_live_debugger
 
     ready: Future[LiveDebugger] = Future()
     loop = asyncio.new_event_loop()

@@ -1,7 +1,7 @@
 """Loads repro files for `sim`, `debug` and `replay`, and explains why one no longer replays identically.
 
-A repro holds the setup of a simulated run and a recording of how the run ended (see `cluster.sim.repro`). If running
-the setup again gives a different run (a *divergence*), the stored recording can be shown instead.
+A repro holds the setup of a simulated run and a recording of how the run ended (see `cluster.sim.repros.repro`). If
+running the setup again gives a different run (a *divergence*), the stored recording can be shown instead.
 """
 
 from __future__ import annotations
@@ -11,22 +11,22 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from cluster.core.errors import UsageError
-from cluster.external.targets import kind_of
-from cluster.session.journal import Journal
-from cluster.session.recording import Recording
-from cluster.session.recording_format import HEADER_PREFIX
-from cluster.sim.flight_recorder import decompress_recording
-from cluster.sim.repro import SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
-from cluster.sim.repro_format import REPRO_BYTES_MAX, is_program_repro
-from cluster.telemetry.check_names import display_check
+from cluster.lab.session.journal import Journal
+from cluster.lab.session.recording import Recording
+from cluster.lab.session.recording_format import HEADER_PREFIX
+from cluster.sim.repros.flight_recorder import decompress_recording
+from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
+from cluster.sim.repros.repro_format import REPRO_BYTES_MAX, is_program_repro
+from cluster.systems.targets import kind_of
+from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.events import Event
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 from cluster.text.output_files import write_new_file
 
 if TYPE_CHECKING:
-    from cluster.external.sim.repros.repro import ProgramRepro
+    from cluster.systems.sim.repros.repro import ProgramRepro
 
 # The file header of recording format 1. A repro file (format 4) embeds such a recording without the header.
 _RECORDING_HEADER = HEADER_PREFIX + b"1\n"
@@ -41,7 +41,7 @@ def decode_any_repro(data: bytes, path: str) -> Repro | ProgramRepro:
     """Decode a repro of the built-in cluster or of a user's program. Raise `UsageError` if it is invalid."""
     if not is_program_repro(data, path):
         return decode_repro(data, path)
-    from cluster.external.sim.repros.repro import decode_program_repro  # the built-in cluster starts faster without it
+    from cluster.systems.sim.repros.repro import decode_program_repro  # the built-in cluster starts faster without it
 
     repro = decode_program_repro(data, path)
     assert repro is not None

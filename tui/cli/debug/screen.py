@@ -15,8 +15,8 @@ from tui.cli.share_options import mirror_modes
 from tui.modes.picture.formats import add_drawn_formats
 
 if TYPE_CHECKING:
-    from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
     from cluster.core.types import Micros
+    from cluster.debugger.debugger import ReadOnlyDebugger, WriteFile
     from cluster.telemetry.events import LabOpened
     from cluster.telemetry.specs import LabSpec
     from tui.app import FaultlineApp
@@ -52,8 +52,8 @@ def show_debugger(
     """
     import asyncio  # `debug --do` starts faster without it
 
-    from cluster.causes.own.run import ObservedRun
-    from cluster.sim.branching import BranchingDebugger
+    from cluster.debugger.systems.run import ObservedRun
+    from cluster.sim.debugging.branching import BranchingDebugger
     from tui.cli.dashboard import require_terminal
     from tui.modes.debugger.run import DebugRun
     from tui.modes.debugger.state import RunSource
@@ -94,7 +94,7 @@ def show_live_debugger(
 async def _debug_live_lab(
     spec: LabSpec, write_file: WriteFile, run_limit_us: Micros, share: ShareSettings | None
 ) -> int:
-    from cluster.session.live_debugger import open_live_debugger
+    from cluster.lab.session.live_debugger import open_live_debugger
     from tui.modes.debugger.live_run import LiveDebugRun
     from tui.modes.debugger.state import RunSource
 
@@ -118,7 +118,7 @@ async def _run_debugger_screen(
 
     If the run's nodes are the user's own programs (`faultline own`), `own_lab` is the event that describes their lab.
     """
-    from cluster.session.idle import IdleSession
+    from cluster.lab.session.idle import IdleSession
     from cluster.telemetry.view import ClusterView
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app

@@ -9,17 +9,17 @@ import msgspec
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from cluster.sim.branch import RECORDED_STEPS_MAX, Branch
+from cluster.reports.base_report import Remarks
+from cluster.reports.skips import FAULT_WITHOUT_EFFECT
+from cluster.scripts.results import LineResult
+from cluster.scripts.schedule import base_run_length_us, default_run_length_us
+from cluster.scripts.verdict import derive_verdict
+from cluster.sim.debugging.branch import RECORDED_STEPS_MAX, Branch
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
-from cluster.sweep.totals import SweepTotals
-from cluster.telemetry.base_report import Remarks
-from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.script.schedule import base_run_length_us, default_run_length_us
-from cluster.telemetry.script.verdict import derive_verdict
-from cluster.telemetry.skips import FAULT_WITHOUT_EFFECT
+from cluster.sim.sweep.totals import SweepTotals
 from tui.cli.script_report import script_rows, warning_rows
 
 

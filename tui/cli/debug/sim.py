@@ -29,10 +29,10 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.runtime.garbage_collection import imports_without_gc
 from cluster.runtime.platform.system import usable_core_count
-from cluster.sim.script_parsing import encode_script, parse_simulated_script
+from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
-from cluster.sweep.options import build_template
-from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
+from cluster.sim.sweep.options import build_template
+from cluster.sim.sweep.options import parse_fault_kinds as parse_fault_kinds
 from cluster.text.input_files import read_script
 from cluster.text.phrases import join_words
 from tui.cli.bug_list import break_option
@@ -314,9 +314,9 @@ def command(
             print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
         return replay_repro(repro, range(seeds[0], seeds[1] + 1), Path(out), as_json=as_json)
     with imports_without_gc():  # a program starts faster without the built-in simulator
-        from cluster.sweep.report import build_report
-        from cluster.sweep.repro_files import write_repros
-        from cluster.sweep.seeds import sweep
+        from cluster.sim.sweep.report import build_report
+        from cluster.sim.sweep.repro_files import write_repros
+        from cluster.sim.sweep.seeds import sweep
         from tui.cli.debug.sim_report import format_sweep_report
 
     template = build_template(

@@ -5,10 +5,10 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Sequence
 
-from cluster.external.sim.plan import SweepPlan
-from cluster.external.sim.search.coverage import Coverage, measure_coverage
-from cluster.external.sim.search.report import ProgramReport
-from cluster.external.sim.search.totals import ProgramTotals
+from cluster.systems.sim.plan import SweepPlan
+from cluster.systems.sim.search.coverage import Coverage, measure_coverage
+from cluster.systems.sim.search.report import ProgramReport
+from cluster.systems.sim.search.totals import ProgramTotals
 from cluster.text.phrases import format_count
 from tui.cli.script_report import Row, list_rows
 

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 
 import click
 
-from cluster.causes.own.diagnosis import Diagnosis
-from cluster.external.sim.driver import record_into
-from cluster.external.sim.repros.repro import Program
-from cluster.external.sim.run.outcome import ProgramOutcome
-from cluster.external.sim.search.report import ProgramReport
-from cluster.external.sim.setup import ProgramSetup, parse_lines
+from cluster.failure_story.diagnosis import Diagnosis
+from cluster.scripts.results import RENUMBERED_NOTE, list_line_notes
 from cluster.server_file.passwords import mask_credentials
+from cluster.systems.sim.driver import record_into
+from cluster.systems.sim.repros.repro import Program
+from cluster.systems.sim.run.outcome import ProgramOutcome
+from cluster.systems.sim.search.report import ProgramReport
+from cluster.systems.sim.setup import ProgramSetup, parse_lines
+from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.script.results import RENUMBERED_NOTE, list_line_notes
-from cluster.telemetry.traffic import STDERR_CHARS_MAX
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.output_files import write_atomically
 from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.options import remove_options

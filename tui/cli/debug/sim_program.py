@@ -12,39 +12,39 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
-from cluster.causes.own.diagnosis import HANG
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND
-from cluster.external.programs.options import parse_clients, parse_nodes
-from cluster.external.sim.driver import record_into
-from cluster.external.sim.explore.choices import Exploration
-from cluster.external.sim.plan import SweepPlan, build_plan, choose_setup
-from cluster.external.sim.repros.repro import (
+from cluster.failure_story.diagnosis import HANG
+from cluster.reports.skips import RunWarning
+from cluster.runtime.platform.system import usable_core_count
+from cluster.server_file.model import ServerFile
+from cluster.server_file.passwords import mask_passwords
+from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
+from cluster.sim.sweep.engines import Engine
+from cluster.systems.programs.options import parse_clients, parse_nodes
+from cluster.systems.sim.driver import record_into
+from cluster.systems.sim.explore.choices import Exploration
+from cluster.systems.sim.plan import SweepPlan, build_plan, choose_setup
+from cluster.systems.sim.repros.repro import (
     Program,
     ProgramRepro,
     check_servers,
     decode_program_repro,
     list_stored_tokens,
 )
-from cluster.external.sim.run.state_options import parse_state_options
-from cluster.external.sim.search.known import load_known_failures
-from cluster.external.sim.search.recheck import recheck
-from cluster.external.sim.search.report import ProgramReport, build_program_report
-from cluster.external.sim.search.sweep import limit_overtime_s, open_program, open_servers, sweep_program
-from cluster.external.sim.search.totals import ProgramTotals
-from cluster.external.sim.servers.files import SERVER_SEEDS, add_servers
-from cluster.external.sim.servers.variants import omit_unlisted_params, read_exploration
-from cluster.external.sim.setup import parse_commands
-from cluster.external.targets import kind_of
-from cluster.runtime.platform.system import usable_core_count
-from cluster.server_file.model import ServerFile
-from cluster.server_file.passwords import mask_passwords
-from cluster.sim.repro_format import REPRO_BYTES_MAX
-from cluster.sweep.engines import Engine
+from cluster.systems.sim.run.state_options import parse_state_options
+from cluster.systems.sim.search.known import load_known_failures
+from cluster.systems.sim.search.recheck import recheck
+from cluster.systems.sim.search.report import ProgramReport, build_program_report
+from cluster.systems.sim.search.sweep import limit_overtime_s, open_program, open_servers, sweep_program
+from cluster.systems.sim.search.totals import ProgramTotals
+from cluster.systems.sim.servers.files import SERVER_SEEDS, add_servers
+from cluster.systems.sim.servers.variants import omit_unlisted_params, read_exploration
+from cluster.systems.sim.setup import parse_commands
+from cluster.systems.targets import kind_of
 from cluster.telemetry.events import Event
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.skips import RunWarning
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.durations import format_minutes
 from cluster.text.input_files import read_input, read_script
 from cluster.text.phrases import format_count, join_words

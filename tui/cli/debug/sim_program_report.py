@@ -9,21 +9,21 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
-from cluster.causes.own.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
 from cluster.check import violation
 from cluster.core.types import MS, SECOND
-from cluster.external.sim.run.outcome import Extension, ProgramOutcome
-from cluster.external.sim.search.determinism import Divergence
-from cluster.external.sim.search.report import ProgramReport, Replay, format_faults
-from cluster.external.sim.search.stories import build_group_story, group_by_seed
-from cluster.external.sim.search.totals import FailureGroup, ProgramTotals
-from cluster.external.targets import kind_of
+from cluster.failure_story.diagnosis import HANG, UNRECOVERED, VACUOUS, summarize_experiments
+from cluster.reports.user_node_report import qualify_pass
 from cluster.runtime.standard_streams import TerminalText
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.script.verdict import derive_verdict
-from cluster.telemetry.server_names import substitute_names
-from cluster.telemetry.user_node_report import qualify_pass
+from cluster.scripts.verdict import derive_verdict
+from cluster.systems.sim.run.outcome import Extension, ProgramOutcome
+from cluster.systems.sim.search.determinism import Divergence
+from cluster.systems.sim.search.report import ProgramReport, Replay, format_faults
+from cluster.systems.sim.search.stories import build_group_story, group_by_seed
+from cluster.systems.sim.search.totals import FailureGroup, ProgramTotals
+from cluster.systems.targets import kind_of
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.server_names import substitute_names
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.verdict import Verdict
 from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path

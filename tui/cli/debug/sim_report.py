@@ -10,12 +10,12 @@ from cluster.core.types import SECOND, Micros
 from cluster.sim.environment import sample_environment
 from cluster.sim.run_policy import build_policy
 from cluster.sim.setup import Setup, display_fault_kind
-from cluster.sweep.exposing_runs import format_exposing_command
-from cluster.sweep.options import parse_fault_kinds as parse_fault_kinds
-from cluster.sweep.report import SweepReport
-from cluster.sweep.totals import Failure
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
+from cluster.sim.sweep.exposing_runs import format_exposing_command
+from cluster.sim.sweep.options import parse_fault_kinds as parse_fault_kinds
+from cluster.sim.sweep.report import SweepReport
+from cluster.sim.sweep.totals import Failure
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.event_types.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
 from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count

@@ -13,14 +13,14 @@ from pathlib import Path
 import msgspec
 
 from cluster.commands import display_command
-from cluster.sim.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
-from cluster.sim.repro_search import search_for_violation
+from cluster.reports.base_report import Report
+from cluster.sim.debugging.safeguards import find_expected_violations
+from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
+from cluster.sim.repros.repro_search import search_for_violation
+from cluster.sim.repros.shrink import ShrinkInterrupted, shrink
 from cluster.sim.run import Outcome
-from cluster.sim.safeguards import find_expected_violations
 from cluster.sim.setup import display_fault_kind
-from cluster.sim.shrink import ShrinkInterrupted, shrink
-from cluster.telemetry.base_report import Report
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.output_files import write_atomically

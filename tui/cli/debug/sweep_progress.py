@@ -17,7 +17,7 @@ from cluster.runtime.standard_streams import TerminalText
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 
 if TYPE_CHECKING:
-    from cluster.sweep.base import BaseTotals
+    from cluster.sim.sweep.base import BaseTotals
 
 _ESTIMATE_AFTER_S = 2.0  # until then, starting the workers distorts the estimate of the remaining time
 _LOG_INTERVAL_S = 10.0

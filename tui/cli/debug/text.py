@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
-from cluster.causes.debug_commands import command_name
-from cluster.causes.debuggable_run import ReportedViolation
-from cluster.causes.debugger import CommandResult, NotReached
 from cluster.core.errors import UsageError
+from cluster.debugger.debug_commands import command_name
+from cluster.debugger.debuggable_run import ReportedViolation
+from cluster.debugger.debugger import CommandResult, NotReached
 from cluster.text.input_files import build_size_error, decompress, read_text
 from cluster.text.input_limits import SCRIPT_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text, is_streamable

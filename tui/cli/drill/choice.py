@@ -79,7 +79,7 @@ def is_newcomer() -> bool:
 
 def find_missing_backend(spec: IncidentSpec) -> str:
     """Return what to install before the incident can run, or ""."""
-    from cluster.backends.redis.embedded import find_server_program
+    from scenarios.backends.redis.embedded import find_server_program
     from scenarios.run.backend_overrides import check_packages
     from scenarios.spec.backends import needed_backends
     from tui.modes.incidents.state import BROKEN
@@ -98,7 +98,7 @@ def is_server_system(slug: str) -> bool:
     """Return whether SLUG names a server drill or one of its files. The user's incident of that name comes first."""
     from cluster.commands.normalization import match_name
     from scenarios.catalog import builtin_summaries, scan_packs
-    from scenarios.drill.servers.systems import SYSTEMS, normalize_system
+    from scenarios.drill.servers.loading.systems import SYSTEMS, normalize_system
     from scenarios.packs.discovery import SPEC_FILE
 
     if slug.endswith(".toml") and os.path.basename(slug) != SPEC_FILE:

@@ -53,7 +53,7 @@ from tui.cli.user_paths import drills_home, effects_home
 if TYPE_CHECKING:
     from scenarios.drill.engine.plan import Plan
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
-    from scenarios.drill.servers.definition import ServerDrill
+    from scenarios.drill.servers.loading.definition import ServerDrill
     from scenarios.drill.trainee.actions import DrillAction
     from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions
@@ -241,7 +241,7 @@ def command(
     """
     from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
-    from scenarios.drill.servers.definition import build_spec
+    from scenarios.drill.servers.loading.definition import build_spec
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
@@ -378,8 +378,8 @@ def _save_causes(slug: str, servers: str | None, seed: int, params: tuple[str, .
 
 
 def _open_shell(seed: int | None) -> int:
-    from scenarios.drill.servers.guard import run_shell
-    from scenarios.drill.servers.shells import find_drill
+    from scenarios.drill.servers.shell.guard import run_shell
+    from scenarios.drill.servers.shell.shells import find_drill
 
     _reject_parameters("--shell", lambda parameter: parameter not in ("shell", "seed"))
     run_shell(find_drill(seed), is_interactive=True)

@@ -39,7 +39,7 @@ def run_full_screen_drill(options: DrillOptions) -> bool:
 
 async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
     """Run the Textual app. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
-    from cluster.session.idle import IdleSession
+    from cluster.lab.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from scenarios.drill.engine.resumable import list_resumable
     from tui.app import DashboardOptions, FaultlineApp
@@ -66,7 +66,7 @@ async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
 
 async def show_debrief(drill: SavedDrill, history: Sequence[SavedDrill]) -> bool:
     """Show the debrief of a saved drill. Return True if a signal ended it."""
-    from cluster.session.idle import IdleSession
+    from cluster.lab.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, require_terminal, run_app

@@ -13,7 +13,7 @@ from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
-    from scenarios.drill.servers.definition import ServerDrill, Setup
+    from scenarios.drill.servers.loading.definition import ServerDrill, Setup
 
 
 def choose_next_system() -> str | None:
@@ -41,7 +41,7 @@ def choose_server_drill(
 ) -> ServerDrill:
     """Load the drill of `--servers` and `--param`. The other arguments are those of `choose_incident`."""
     from scenarios.drill.report.history import load_all
-    from scenarios.drill.servers.definition import load_server_drill
+    from scenarios.drill.servers.loading.definition import load_server_drill
     from scenarios.drill.servers.progress import load_next_drill
     from scenarios.spec.causes import RANDOM_CAUSE
 
@@ -69,7 +69,7 @@ def prepare_servers(
     """Return the drill that `load` chooses. A team's own application runs once before that."""
     import asyncio
 
-    from scenarios.drill.servers.definition import Setup, uses_drivers
+    from scenarios.drill.servers.loading.definition import Setup, uses_drivers
     from scenarios.drill.servers.own.preparation import prepare_drill
     from tui.cli.own.lab_spec import parse_param
 
@@ -84,7 +84,7 @@ def prepare_servers(
 
 def save_causes(source: str, seed: int, params: Sequence[str]) -> None:
     """Write the generated causes beside the application's file."""
-    from scenarios.drill.servers.definition import find_files, load_server_drill, write_causes
+    from scenarios.drill.servers.loading.definition import find_files, load_server_drill, write_causes
     from tui.cli.launcher_name import with_launcher_name
 
     if not source.endswith(".toml"):

@@ -30,7 +30,7 @@ from tui.cli.idle_gc import collect_when_idle
 from tui.cli.input_lines import InputLines
 from tui.cli.launcher_name import with_launcher_name
 from tui.modes.drill.run import DrillOptions
-from tui.shell.theming import load_styles
+from tui.shell.painting.theming import load_styles
 from tui.web.drill.panes import ROLE_NAMES
 from tui.web.drill.serving import serve_team_drill
 from tui.web.drill.shared import SharedDrill

@@ -49,8 +49,8 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter | None, text: st
 
 
 def _is_talk(name: str) -> bool:
-    from cluster.talks.loading import SHIPPED_TALKS
     from scenarios.packs.discovery import SPEC_FILE
+    from scenarios.talks.loading import SHIPPED_TALKS
 
     return name.strip().lower() in SHIPPED_TALKS or (name.endswith(".toml") and Path(name).name != SPEC_FILE)
 
@@ -252,7 +252,7 @@ def _export(
     from cluster.text.phrases import format_count
     from tui.cli.incident.page_file import check_page_file, write_page_file
     from tui.modes.demo.export import build_demo_page
-    from tui.shell.theming import load_styles
+    from tui.shell.painting.theming import load_styles
 
     if rehearse and recorded:
         raise UsageError("--rehearse makes new recordings, and cannot be combined with --recorded")
@@ -323,7 +323,7 @@ def _require_recorded_pairs(slugs: Sequence[str], runs_dir: Path) -> dict[str, t
 
 
 async def _run_presentation(ui: UiState, runs_dir: Path, theme: str, share: ShareSettings | None) -> int:
-    from cluster.session.idle import IdleSession
+    from cluster.lab.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app

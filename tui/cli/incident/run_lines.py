@@ -12,7 +12,7 @@ from scenarios.watch.window import is_window_open
 from tui.cli.incident.run_in_series import Repeats
 from tui.cli.incident.watch_summary import summarize_session
 from tui.cli.lab.lines import print_line
-from tui.modes.incidents.panes.progress_text import describe_progress
+from tui.modes.incidents.panes.wording.progress_text import describe_progress
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes.plain_text import spell_out_symbols

@@ -11,16 +11,16 @@ import click
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.session.idle import IdleSession
-from cluster.session.live import LiveSession
-from cluster.talks.live import open_performance
-from cluster.talks.loading import SHIPPED_TALKS, load_talk
-from cluster.talks.recorded import find_fallback, find_rehearsed_talk
-from cluster.talks.talk import Talk
+from cluster.lab.session.idle import IdleSession
+from cluster.lab.session.live import LiveSession
 from cluster.telemetry.view import EMPTY
 from cluster.text.columns import align_columns
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from scenarios.talks.live import open_performance
+from scenarios.talks.loading import SHIPPED_TALKS, load_talk
+from scenarios.talks.recorded import find_fallback, find_rehearsed_talk
+from scenarios.talks.talk import Talk
 from tui.cli.completers import THEME_OPTION, complete, list_talks
 from tui.cli.exits import GOOD, INTERRUPTED
 from tui.cli.incident.options import RUNS_OPTION, ensure_runs_dir

@@ -6,16 +6,16 @@ import asyncio
 from pathlib import Path
 
 from cluster.core.errors import UsageError
-from cluster.talks.recorded import RecordedPerformance, recording_path
-from cluster.talks.scenes import Scene
-from cluster.talks.simulated import SimulatedPerformance
-from cluster.talks.talk import Talk
 from cluster.text.phrases import format_count
+from scenarios.talks.recorded import RecordedPerformance, recording_path
+from scenarios.talks.scenes import Scene
+from scenarios.talks.simulated import SimulatedPerformance
+from scenarios.talks.talk import Talk
 from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.incident.page_file import check_page_file, write_page_file
 from tui.cli.incident.talk_rehearsal import perform_with_progress, rehearse_talk
 from tui.modes.talk.export import build_talk_page
-from tui.shell.theming import load_styles
+from tui.shell.painting.theming import load_styles
 from tui.state import UiState
 
 

@@ -6,15 +6,15 @@ import asyncio
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.talks.live import LivePerformance, open_performance
-from cluster.talks.recorded import RecordedPerformance, recording_path, save_rehearsal
-from cluster.talks.scenes import Scene
-from cluster.talks.simulated import SimulatedPerformance
-from cluster.talks.talk import Talk
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from scenarios.talks.live import LivePerformance, open_performance
+from scenarios.talks.recorded import RecordedPerformance, recording_path, save_rehearsal
+from scenarios.talks.scenes import Scene
+from scenarios.talks.simulated import SimulatedPerformance
+from scenarios.talks.talk import Talk
 from tui.cli.exits import GOOD, VIOLATION
 from tui.cli.incident.options import print_progress
 from tui.cli.launcher_name import with_launcher_name

@@ -65,7 +65,7 @@ def _prove_causes(
     import asyncio
 
     from cluster.text.plaintext import mask_controls
-    from scenarios.drill.servers.definition import has_causes_file, load_server_drill
+    from scenarios.drill.servers.loading.definition import has_causes_file, load_server_drill
     from scenarios.drill.servers.proof import is_pageless, prove_cause
     from tui.cli.drill.server_choice import prepare_servers
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from cluster.core.errors import UsageError
-from cluster.session.idle import IdleSession
+from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.watch.request import RunOptions
 from tui.cli.exits import GOOD, INTERRUPTED

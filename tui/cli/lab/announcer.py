@@ -13,10 +13,10 @@ from collections.abc import Hashable, Iterable
 
 from cluster.commands import display_command, find_leading_verb
 from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event, TuningChanged
-from cluster.telemetry.log_lines import display_end_reason
-from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.reducers.log_lines import display_end_reason
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.cli.own import plain_text as own_plain_text
 from tui.modes.lab.panes.narrator import sentence_for_screen_reader, situation_key

@@ -80,7 +80,7 @@ def command(
 
 async def _stop_lab(run_dir: Path) -> int:
     """Stop a running lab, even if other clients are attached. Return the exit code."""
-    from cluster.session.live import LiveSession
+    from cluster.lab.session.live import LiveSession
     from tui.cli.dashboard import print_notice
 
     session = await LiveSession.attach(str(run_dir))
@@ -98,7 +98,7 @@ async def _list_labs(labs: Sequence[Path]) -> list[str]:
 
 async def _fetch_status(lab: Path) -> str:
     """Attach briefly as an observer and return the lab's one-line status."""
-    from cluster.session.live import LiveSession
+    from cluster.lab.session.live import LiveSession
     from tui.cli.lab.summary import format_lab_status
 
     try:

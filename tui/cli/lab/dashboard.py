@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, FaultlineError
-from cluster.session.live import LiveSession
-from cluster.session.protocol import Session
-from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.skips import Skips, list_file_warnings
+from cluster.lab.session.live import LiveSession
+from cluster.lab.session.protocol import Session
+from cluster.reports.skips import Skips, list_file_warnings
+from cluster.scripts.results import ScriptTracker
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
@@ -182,7 +182,7 @@ async def _show_user_supplied_lab(
     modes: Sequence[Mode[Any]],
 ) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
-    from cluster.telemetry.user_node_report import derive_user_node_verdict
+    from cluster.reports.user_node_report import derive_user_node_verdict
     from cluster.text.output_files import write_atomically
     from tui.app import DashboardOptions
     from tui.cli.own.final_checks import format_verdict, needs_final_checks, run_final_checks

@@ -10,9 +10,9 @@ import click
 import msgspec
 
 from cluster.core.errors import UsageError
+from cluster.telemetry.event_types.exported_names import exported_name
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES, StdinWritten
 from cluster.telemetry.events import Event, LabOpened
-from cluster.telemetry.exported_names import exported_name
-from cluster.telemetry.traffic import KIND_USER_NODES, StdinWritten
 from cluster.text.escaping import escape_controls
 from tui.cli.lab.replay import open_recording
 from tui.cli.script_report import print_warnings
@@ -37,7 +37,7 @@ from tui.cli.script_report import print_warnings
 )
 def command(file: str, kind: str, node: str, start: int | None) -> int:
     """Export a recording or a repro file to standard output, as JSON Lines or a script."""
-    from cluster.telemetry.history_json import to_json_record
+    from cluster.telemetry.history.history_json import to_json_record
 
     if kind == "stdin":
         return _export_stdin(file, node.strip().lower(), start or 1)
@@ -61,7 +61,7 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
 
 
 def _export_script(file: str) -> int:
-    from cluster.session.recorded_reenactment import read_used_events
+    from cluster.lab.session.recorded_reenactment import read_used_events
     from cluster.sim.reenactment.script import format_script
 
     with closing(open_recording(file)) as recording:
@@ -148,7 +148,7 @@ def _to_json_value(value: object) -> object:
     if isinstance(value, dict):
         return {str(key): item for key, item in value.items()}
     if isinstance(value, bytes):  # only `NodeState.heartbeats`
-        from cluster.telemetry.heartbeat_reports import decode_report
+        from cluster.telemetry.reducers.heartbeat_reports import decode_report
 
         report = decode_report(value)
         if report is None:

@@ -21,10 +21,10 @@ from typing import TYPE_CHECKING
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
-from cluster.session.driver import LabDriver
-from cluster.session.live import LiveSession
+from cluster.lab.session.driver import LabDriver
+from cluster.lab.session.live import LiveSession
+from cluster.reports.report import LabReport, Reporter
 from cluster.telemetry.events import Event
-from cluster.telemetry.report import LabReport, Reporter
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count

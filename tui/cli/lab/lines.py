@@ -20,11 +20,11 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.completion import verbs_of
 from cluster.commands.words import ParseError
 from cluster.core.errors import FaultlineError, UsageError
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
+from cluster.reports.skips import RunWarning, Skips, list_file_warnings
+from cluster.scripts.results import ScriptTracker
 from cluster.telemetry.events import CommandDone
-from cluster.telemetry.roster import build_roster
-from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.skips import RunWarning, Skips, list_file_warnings
+from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
@@ -42,8 +42,8 @@ from tui.modes.lab.command_validation import ValidatedCommand, validate_command
 from tui.modes.lab.panes import plain_text
 from tui.modes.lab.summary import describe_lab_stopped_by_quit
 from tui.shell.config import load_config
+from tui.shell.input.verbs import find_verb
 from tui.shell.store import Store
-from tui.shell.verbs import find_verb
 from tui.state import UiState
 from tui.terminal.suspend import SEND_BEFORE_SUSPEND_S, has_job_control
 

@@ -211,9 +211,9 @@ def command(
     if messages and not record and (headless or lines):
         raise UsageError("--messages requires --record when used with --headless or --lines")
     from cluster.commands.settings import bug_settings
-    from cluster.session.journal import check_recording_path
-    from cluster.supervisor.data_dir import apply_stored_membership
-    from cluster.supervisor.profiles import PROFILES, check_spec, nodes_of
+    from cluster.lab.session.journal import check_recording_path
+    from cluster.lab.supervisor.data_dir import apply_stored_membership
+    from cluster.lab.supervisor.profiles import PROFILES, check_spec, nodes_of
 
     spec = LabSpec(
         nodes=nodes or 0,
@@ -266,7 +266,7 @@ def _check_data_dir(data: str, nodes: tuple[NodeId, ...], *, damaged: bool) -> N
 
 def _repair_damaged_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
     """Replace each damaged log with its readable part, and report what is lost."""
-    from cluster.node.log_repair import repair_log
+    from cluster.lab.node.log_repair import repair_log
 
     for node in nodes:
         if (data / node).exists():
@@ -282,7 +282,7 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
 
     There is no warning if no node has a log: either the lab is new, or the checkers will report the data loss.
     """
-    from cluster.node.segments import has_log
+    from cluster.lab.node.segments import has_log
 
     emptied = [node for node in nodes if not has_log(data / node)]
     for node in emptied if len(emptied) < len(nodes) else ():
@@ -291,7 +291,7 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
 
 def headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
     """Return the length of a headless run. Raise `UsageError` if `--for` is too short for the script `steps`."""
-    from cluster.telemetry.script.schedule import default_run_length_us, first_result_due_us
+    from cluster.scripts.schedule import default_run_length_us, first_result_due_us
 
     if for_us is None:
         return default_run_length_us(steps)

@@ -11,12 +11,12 @@ from pathlib import Path
 import msgspec
 
 from cluster.commands import model, parse
-from cluster.session.commander import APPLY_TIMEOUT_S, LabCommander
-from cluster.session.driver import READY_TIMEOUT_S
-from cluster.session.live import LiveSession
-from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.traffic import PHASE_STARTING
+from cluster.lab.session.commander import APPLY_TIMEOUT_S, LabCommander
+from cluster.lab.session.driver import READY_TIMEOUT_S
+from cluster.lab.session.live import LiveSession
+from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.event_types.traffic import PHASE_STARTING
+from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION, print_error
 

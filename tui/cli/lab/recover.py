@@ -40,8 +40,8 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     Every entry in the surviving node's log is treated as committed. Writes stored only on the lost nodes cannot be
     recovered.
     """
-    from cluster.node.disaster_recovery import recover
-    from cluster.supervisor.data_dir import write_membership
+    from cluster.lab.node.disaster_recovery import recover
+    from cluster.lab.supervisor.data_dir import write_membership
     from cluster.telemetry.specs import LabSpec
 
     target = target or directory.with_name(directory.name + "-recovered")

@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from cluster.telemetry.skips import INCOMPLETE_FILE
+from cluster.reports.skips import INCOMPLETE_FILE
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.plaintext import TextDecodeError, decode_text
 from tui.cli.completers import THEME_OPTION
@@ -23,8 +23,8 @@ from tui.cli.script_report import print_warnings
 from tui.cli.share_options import reject_share, share_options
 
 if TYPE_CHECKING:
-    from cluster.session.playback import Playback
-    from cluster.session.recording import Recording
+    from cluster.lab.session.playback import Playback
+    from cluster.lab.session.recording import Recording
     from cluster.telemetry.view import ClusterView
     from tui.web.settings import ShareSettings
 
@@ -114,7 +114,7 @@ def _print_as_text(file: str) -> int:
 
 def _derive_recorded_verdict(view: ClusterView, *, is_complete: bool) -> tuple[int, str]:
     """Return the exit code that the recorded checks stand for, and the reason."""
-    from cluster.telemetry.check_names import display_check
+    from cluster.telemetry.display.check_names import display_check
 
     for state, code in (("violated", VIOLATION), ("unknown", UNKNOWN)):
         if names := [display_check(name) for name, check in view.checks.items() if check.state == state]:
@@ -128,7 +128,7 @@ def _derive_recorded_verdict(view: ClusterView, *, is_complete: bool) -> tuple[i
 
 def _list_chapters(file: str, as_json: bool) -> int:
     """Print the chapters, numbered as on the dashboard's timeline."""
-    from cluster.telemetry.server_names import name_servers
+    from cluster.telemetry.display.server_names import name_servers
     from tui.cli.incident.options import print_result
     from tui.widgets.drawing.spans import format_clock
 
@@ -157,19 +157,19 @@ def _list_chapters(file: str, as_json: bool) -> int:
 
 
 def open_playback(file: str) -> Playback:
-    from cluster.session.playback import Playback
+    from cluster.lab.session.playback import Playback
 
     return Playback(open_recording(file))
 
 
 def open_recording(file: str) -> Recording:
     """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
-    from cluster.session.recording import Recording
-    from cluster.session.recording_format import HEADER_PREFIX
+    from cluster.lab.session.recording import Recording
+    from cluster.lab.session.recording_format import HEADER_PREFIX
 
     if starts_with(file, HEADER_PREFIX):
         return Recording(file)
-    from cluster.sim.repro_format import REPRO_BYTES_MAX
+    from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
     from tui.cli.debug.repro_files import decode_any_repro, open_as_recording  # only a repro needs the simulator
 
     data = read_input(file, REPRO_BYTES_MAX)

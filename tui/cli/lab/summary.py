@@ -11,16 +11,16 @@ from typing import Any
 
 from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.capped_list import CappedList
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.reports.capped_list import CappedList
+from cluster.reports.report import FaultRecord, LabReport, OperationCounts, Reporter
+from cluster.reports.tuning_report import PeriodEntry
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.service_report import ServiceReport
 from cluster.telemetry.events import UnexpectedExit
-from cluster.telemetry.quorum import current_leader
-from cluster.telemetry.report import FaultRecord, LabReport, OperationCounts, Reporter
-from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.service_report import ServiceReport
-from cluster.telemetry.suspicions import describe_cause_counts
-from cluster.telemetry.tuning_report import PeriodEntry
+from cluster.telemetry.queries.quorum import current_leader
+from cluster.telemetry.queries.roster import find_running_leader
+from cluster.telemetry.reducers.suspicions import describe_cause_counts
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_duration, format_minutes
 from cluster.text.phrases import format_count

@@ -11,18 +11,18 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from cluster.core.errors import FaultlineError
-from cluster.external.server_spec import build_server_spec
 from cluster.runtime.extras import install_command
-from cluster.talks.loading import SHIPPED_TALKS, load_talk
+from cluster.systems.server_spec import build_server_spec
 from cluster.text.escaping import quote_path
 from scenarios.catalog import CatalogEntry, command_argument, list_entries, load_incident
 from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.engine.resumable import is_active_checkpoint
 from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.saved_drill import read as read_drill
-from scenarios.drill.servers.definition import load_server_drill
-from scenarios.drill.servers.systems import SYSTEMS
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.loading.systems import SYSTEMS
 from scenarios.records.outcome import variant_name
+from scenarios.talks.loading import SHIPPED_TALKS, load_talk
 from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
 from tui.cli.drill.choice import DEFAULT_LEVEL, find_missing_backend
 from tui.cli.incident.playlist import PLAYLIST

@@ -16,7 +16,7 @@ def command() -> int:
     Type to filter the list, and press enter to start an entry. Quitting the entry returns to the menu. In the
     dashboard, press O to open it.
     """
-    from cluster.session.idle import IdleSession
+    from cluster.lab.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.cli.dashboard import build_app, require_terminal, run_app
     from tui.state import UiState

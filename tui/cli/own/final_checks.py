@@ -9,12 +9,12 @@ import asyncio
 from collections.abc import Sequence
 
 from cluster.core.errors import FaultlineError, innermost_error
-from cluster.session.protocol import Session
-from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.skips import list_file_warnings
-from cluster.telemetry.traffic import PHASE_FINISHING, PHASE_RUNNING
-from cluster.telemetry.user_node_report import list_warnings
+from cluster.lab.session.protocol import Session
+from cluster.reports.skips import list_file_warnings
+from cluster.reports.user_node_report import list_warnings
+from cluster.scripts.results import LineResult
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PHASE_RUNNING
 from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls

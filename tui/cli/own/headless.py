@@ -11,11 +11,10 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
-from cluster.session.driver import LabDriver
-from cluster.session.live import LiveSession
-from cluster.telemetry.events import Event
-from cluster.telemetry.specs import SEED_MAX, LabSpec
-from cluster.telemetry.traffic import (
+from cluster.lab.session.driver import LabDriver
+from cluster.lab.session.live import LiveSession
+from cluster.reports.user_node_report import UserNodeReport, derive_user_node_verdict
+from cluster.telemetry.event_types.traffic import (
     MESSAGE_DELIVERED,
     PHASE_FAILED,
     PHASE_FINISHED,
@@ -24,7 +23,8 @@ from cluster.telemetry.traffic import (
     MessagesLogged,
     StderrLogged,
 )
-from cluster.telemetry.user_node_report import UserNodeReport, derive_user_node_verdict
+from cluster.telemetry.events import Event
+from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, VIOLATION, print_error

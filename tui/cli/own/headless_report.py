@@ -6,26 +6,26 @@ import sys
 from collections.abc import Callable, Iterator
 from functools import partial
 
-from cluster.causes.own.failure_story.checks import describe_wait
-from cluster.causes.own.failure_story.model import FailureStory
 from cluster.core.types import sorted_by_number
-from cluster.runtime.standard_streams import TerminalText
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.report import Reporter, ServerSuspicion
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.servers import ServerInfo
-from cluster.telemetry.skips import INCOMPLETE_FILE
-from cluster.telemetry.suspicions import display_cause
-from cluster.telemetry.traffic import WarningGroup
-from cluster.telemetry.user_node_report import (
+from cluster.failure_story.applications.checks import describe_wait
+from cluster.failure_story.model import FailureStory
+from cluster.reports.report import Reporter, ServerSuspicion
+from cluster.reports.skips import INCOMPLETE_FILE
+from cluster.reports.user_node_report import (
     UserNodeReport,
     count_elections,
     format_state_witness,
     list_checks,
     qualify_pass,
 )
+from cluster.runtime.standard_streams import TerminalText
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.servers import ServerInfo
+from cluster.telemetry.event_types.traffic import WarningGroup
+from cluster.telemetry.events import CheckStatusChanged
+from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.verdict import Verdict
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path

@@ -12,11 +12,11 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
-from cluster.external.programs.options import parse_clients, parse_leader, resolve_command, user_python_path
-from cluster.external.targets import kind_of
 from cluster.server_file.addresses import PORT_MAX
 from cluster.server_file.arguments import is_address
 from cluster.server_file.loading import is_server_file
+from cluster.systems.programs.options import parse_clients, parse_leader, resolve_command, user_python_path
+from cluster.systems.targets import kind_of
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own import options as own_options
@@ -41,8 +41,8 @@ MESSAGE_NODE_OPTIONS = {
 
 def build_lab_spec(options: dict[str, Any]) -> LabSpec:
     """Build the spec from click's parsed `options`. Raise `UsageError` if they are invalid or conflict."""
-    from cluster.session.journal import check_recording_path
-    from cluster.supervisor.profiles import check_spec
+    from cluster.lab.session.journal import check_recording_path
+    from cluster.lab.supervisor.profiles import check_spec
 
     if len(options["program"]) == 1 and not options["binary"] and (path := find_shipped_server(*options["program"])):
         options = options | {"program": (path,)}
@@ -55,7 +55,7 @@ def build_lab_spec(options: dict[str, Any]) -> LabSpec:
 
 
 def _build_server_spec(options: dict[str, Any]) -> LabSpec:
-    from cluster.external.server_spec import build_server_spec
+    from cluster.systems.server_spec import build_server_spec
 
     path, *arguments = options["program"]
     if arguments and not any(map(is_address, options["program"])):
@@ -87,7 +87,7 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
 def _add_invariants(own: UserNodeOptions, paths: tuple[str, ...]) -> UserNodeOptions:
     if not paths:
         return own
-    from cluster.external.router.invariant_files import load_invariants
+    from cluster.systems.router.invariant_files import load_invariants
 
     load_invariants(paths)  # so that a mistake in a file is reported before any node starts
     return replace(own, invariant_files=tuple(map(os.path.abspath, dict.fromkeys(paths))))
@@ -128,7 +128,7 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
         record=options["record"],
         workload_rate=options["rate"],
         clients=parse_clients(options["clients"], len(nodes)),
-        preloads=("cluster.external.router.process",),
+        preloads=("cluster.systems.router.process",),
         user_nodes=own,
     )
 

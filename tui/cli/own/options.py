@@ -19,9 +19,9 @@ import click
 from cluster.commands.quantities import parse_duration, parse_number
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.external.nemesis import check_kinds, resolve_kinds
-from cluster.external.programs.options import PYTHON_NAME, parse_nodes
-from cluster.external.targets import MESSAGE_NODES
+from cluster.systems.nemesis import check_kinds, resolve_kinds
+from cluster.systems.programs.options import PYTHON_NAME, parse_nodes
+from cluster.systems.targets import MESSAGE_NODES
 from cluster.text.input_files import read_text
 from tui.cli.completers import complete
 from tui.cli.exits import GOOD, print_error

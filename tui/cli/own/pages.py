@@ -15,18 +15,18 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
-from cluster.causes.own.failure_story.model import FailureStory
-from cluster.external.targets import kind_of
+from cluster.failure_story.model import FailureStory
+from cluster.reports.user_node_report import classify_exit_code
 from cluster.server_file.arguments import is_address
 from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import list_spellings, mask_credentials, mask_sentence, mask_source_code
 from cluster.server_file.placeholders import expand_constants
 from cluster.server_file.tokens import find_tokens, name_strings
+from cluster.systems.targets import kind_of
+from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
-from cluster.telemetry.traffic import STDERR_CHARS_MAX
-from cluster.telemetry.user_node_report import classify_exit_code
 from cluster.text.output_files import write_atomically
 from tui.cli.debug.sweep_progress import interrupt_on_termination
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
@@ -123,9 +123,9 @@ def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: 
 
 def load_story(spec: LabSpec) -> FailureStory | None:
     """Return the story of a failed run, or None if its recording is missing or lacks a part of the run."""
-    from cluster.causes.own.failure_story.builder import build_failure_story  # a passing run needs none of these
-    from cluster.causes.own.failure_story.records import StoryRecords
-    from cluster.session.recording import Recording
+    from cluster.failure_story.builder import build_failure_story  # a passing run needs none of these
+    from cluster.failure_story.records import StoryRecords
+    from cluster.lab.session.recording import Recording
 
     story = None
     if os.path.isfile(path := spec.record or spec.fallback_record):
@@ -147,7 +147,7 @@ def _index_long_lines(logs: Sequence[Path]) -> dict[str, str]:
 
 
 def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Sequence[Event], logs: list[Path]) -> str:
-    from cluster.session.recording import Recording  # a passing run needs none of these
+    from cluster.lab.session.recording import Recording  # a passing run needs none of these
     from tui.browser.run_page.page import Page
     from tui.browser.run_page.timeline import Timeline
 

@@ -6,7 +6,7 @@ from collections.abc import Hashable
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import PeerState
-from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.plain_text import spell_out_symbols, with_full_stop
 from tui.modes.own import view as own_view

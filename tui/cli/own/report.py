@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cluster.core.types import SECOND
-from cluster.telemetry.unchecked import describe_unchecked, find_unchecked
-from cluster.telemetry.user_node_report import derive_user_node_verdict
+from cluster.reports.unchecked import describe_unchecked, find_unchecked
+from cluster.reports.user_node_report import derive_user_node_verdict
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count

@@ -77,7 +77,7 @@ def _check_python() -> Finding:
 
 def _explain_shim_failure() -> str:
     """Try the shim on this interpreter and on `python3`, which runs a `.py` node. Return the first error, or ""."""
-    from cluster.external.sim.runtimes.choice import try_python_shim
+    from cluster.systems.sim.runtimes.choice import try_python_shim
 
     interpreters = {os.path.realpath(path): path for path in (sys.executable, shutil.which("python3")) if path}
     file_limits = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -261,7 +261,7 @@ def _check_tmux() -> Finding:
 
 def _check_redis() -> Finding:
     """Check for the Redis client and for a server binary that incidents can start."""
-    from cluster.backends.redis.embedded import find_server_program
+    from scenarios.backends.redis.embedded import find_server_program
 
     try:
         server = find_server_program()
@@ -308,7 +308,7 @@ def _check_disk_faults() -> Finding:
 
 
 def _check_native_runtime() -> Finding:
-    from cluster.external.sim.runtimes.native.build import explain_unavailable
+    from cluster.systems.sim.runtimes.native.build import explain_unavailable
 
     if reason := explain_unavailable():
         return Finding(
@@ -318,8 +318,8 @@ def _check_native_runtime() -> Finding:
 
 
 def _check_server_drills() -> Finding:
-    from scenarios.drill.servers.definition import load_server_drill
-    from scenarios.drill.servers.systems import SYSTEMS
+    from scenarios.drill.servers.loading.definition import load_server_drill
+    from scenarios.drill.servers.loading.systems import SYSTEMS
 
     obstacles = {}
     unavailable: list[str] = []  # one reason for each cause, whose name would reveal an answer

@@ -176,7 +176,7 @@ def _load_or_record_views(run: LabRun, shots: list[LabShot], recording: Path) ->
 
 
 def _record_lab_run(run: LabRun, recording: Path) -> None:
-    from cluster.session.recording import Recording
+    from cluster.lab.session.recording import Recording
     from tui.cli.lab.headless import run_headless
 
     _print_progress(f"recording {run.name}: {run.node_count} nodes for {run.duration_s} s")
@@ -204,7 +204,7 @@ def _record_lab_run(run: LabRun, recording: Path) -> None:
 
 def _find_views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
     """Return the view for each shot by name, omitting shots whose state never occurs in the recording."""
-    from cluster.session.playback import Recording
+    from cluster.lab.session.playback import Recording
     from tui.tools.screenshots.conditions import view_when
 
     with contextlib.closing(Recording(str(path))) as recording:

@@ -14,9 +14,9 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.debugger import CommandResult
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.sim.debugger import Debugger
+from cluster.debugger.debugger import CommandResult
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
 
 BLAME_COMMAND: Final = "blame"  # the debugger command that the worker runs

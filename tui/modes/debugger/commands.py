@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes import debug_commands
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.pattern_parser import pattern_names
-from cluster.causes.protocol_set import ProtocolSet
 from cluster.commands import find_leading_verb
 from cluster.commands.completion import complete
 from cluster.commands.roster import Roster
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
+from cluster.debugger import debug_commands
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.protocol_set import ProtocolSet
+from cluster.debugger.search.pattern_parser import pattern_names
 from tui.state import PreviewLine, hints
 
 USAGES: Final = {

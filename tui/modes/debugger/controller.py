@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster.causes.debug_commands import command_name
-from cluster.causes.diagram_rows import FOLD, DiagramRow, is_violation_row
-from cluster.causes.gossip.claims import RumourCoverage
 from cluster.core.errors import FaultlineError
+from cluster.debugger.debug_commands import command_name
+from cluster.debugger.diagrams.diagram_rows import FOLD, DiagramRow, is_violation_row
+from cluster.debugger.gossip.claims import RumourCoverage
 from tui.modes.debugger import commands, lab_keys
 from tui.modes.debugger.copy_text import format_selected_message
 from tui.modes.debugger.navigator import DiagramNavigator
@@ -38,11 +38,11 @@ from tui.modes.lab.mode import LabMode
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller
-from tui.shell.prompts import CommandLine
+from tui.shell.input.prompts import CommandLine
 from tui.state import PreviewLine, UiState
 
 if TYPE_CHECKING:
-    from cluster.causes.debuggable_run import DebuggableRun
+    from cluster.debugger.debuggable_run import DebuggableRun
     from tui.modes.debugger.timeline_tab import TimelineTab
     from tui.modes.debugger.why_key import WhyKey
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.debugger.panes import message, why
 from tui.modes.debugger.view import DebugView
-from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import UiState
 from tui.widgets.drawing.spans import text_of
 

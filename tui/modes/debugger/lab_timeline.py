@@ -17,17 +17,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes import debug_commands
-from cluster.causes.debuggable_run import DebuggableRun
-from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.diagram_rows import DiagramRow, is_first_start
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
-from cluster.session.recorded_trace import END_OF_TIME_US
-from cluster.session.rolling_trace import RollingTrace
-from cluster.session.trace_reader import TraceReader, create_run
+from cluster.debugger import debug_commands
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.built_in.recorded_run import RecordedRun
+from cluster.debugger.debuggable_run import DebuggableRun
+from cluster.debugger.debugger import ReadOnlyDebugger
+from cluster.debugger.diagrams.diagram_rows import DiagramRow, is_first_start
+from cluster.lab.session.recorded_trace import END_OF_TIME_US
+from cluster.lab.session.rolling_trace import RollingTrace
+from cluster.lab.session.trace_reader import TraceReader, create_run
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.polling_timeline import PollingTimeline
 from tui.modes.debugger.run import DebugRun

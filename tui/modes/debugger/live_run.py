@@ -14,13 +14,13 @@ from collections.abc import Callable
 from threading import Lock
 from typing import Final
 
-from cluster.causes import debug_commands
-from cluster.causes.diagram import Diagram
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.reasons import Reason
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
-from cluster.session.live_debugger import LiveDebugger
+from cluster.debugger import debug_commands
+from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.diagrams.diagram import Diagram
+from cluster.lab.session.live_debugger import LiveDebugger
 from tui.modes.debugger.run import build_branch
 from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
 from tui.modes.debugger.view import Branch, DebugView

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, DiagramRow
-from cluster.causes.reasons import Reason
+from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, DiagramRow
 from tui.modes.debugger.panes import causality, selection
 from tui.modes.debugger.panes.diagram import row_index_at_line
 from tui.modes.debugger.search import SearchController

@@ -13,8 +13,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.diagram import Diagram
+from cluster.debugger.debugger import ReadOnlyDebugger
+from cluster.debugger.diagrams.diagram import Diagram
 from tui.modes.debugger.run import DebugRun, build_branch
 from tui.modes.debugger.view import Branch
 

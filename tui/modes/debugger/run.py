@@ -19,29 +19,29 @@ from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
-from cluster.causes import debug_commands
-from cluster.causes.debuggable_run import DebuggableRun
-from cluster.causes.debugger import CommandResult, ReadOnlyDebugger
-from cluster.causes.diagram import Diagram
-from cluster.causes.diagram_rows import HELD, DiagramRow
-from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.logged_run import LoggedRun
-from cluster.causes.own.application.debugger import RequestDebugger
-from cluster.causes.own.application.queries import EntryMatch
-from cluster.causes.own.application.rows import select_followed
-from cluster.causes.own.application.timeline import Entry
-from cluster.causes.own.claims import EntryCited
-from cluster.causes.own.failure_story.steps import find_story_step
-from cluster.causes.own.run import ObservedRun
-from cluster.causes.patterns import Match
-from cluster.causes.reasons import Reason
-from cluster.causes.violations import choose_main_violation, describe_violation
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros
-from cluster.external.logs.debugging import LogRun
-from cluster.sim.branch import Branch as SimulatedBranch
-from cluster.sim.debugger import Debugger
+from cluster.debugger import debug_commands
+from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.answers.violations import choose_main_violation, describe_violation
+from cluster.debugger.built_in.recorded_run import RecordedRun
+from cluster.debugger.debuggable_run import DebuggableRun
+from cluster.debugger.debugger import CommandResult, ReadOnlyDebugger
+from cluster.debugger.diagrams.diagram import Diagram
+from cluster.debugger.diagrams.diagram_rows import HELD, DiagramRow
+from cluster.debugger.logged_run import LoggedRun
+from cluster.debugger.search.patterns import Match
+from cluster.debugger.systems.claims import EntryCited
+from cluster.debugger.systems.requests.debugger import RequestDebugger
+from cluster.debugger.systems.requests.queries import EntryMatch
+from cluster.debugger.systems.requests.rows import select_followed
+from cluster.debugger.systems.requests.timeline import Entry
+from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.systems.steps import find_story_step
+from cluster.sim.debugging.branch import Branch as SimulatedBranch
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.reenactment.saved_branch import find_plan
+from cluster.systems.logs.debugging import LogRun
 from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
 from tui.modes.debugger.view import Branch, DebugView

@@ -11,7 +11,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.outline import PlaybackProgress
+from cluster.telemetry.replay.outline import PlaybackProgress
 from cluster.text.phrases import format_count
 from tui.modes.debugger.panes import fidelity, story
 from tui.modes.debugger.panes.branch_alignment import compared_branches
@@ -22,7 +22,7 @@ from tui.modes.debugger.view import Branch, DebugView
 from tui.modes.lab.panes.status import abbreviate_names
 from tui.modes.lab.state import LabState
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import WIDE_SIZE, ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, is_first_start
-from cluster.causes.protocol_set import ProtocolSet
 from cluster.core.errors import UsageError
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, is_first_start
+from cluster.debugger.protocol_set import ProtocolSet
 from tui.modes.debugger import commands
 from tui.modes.debugger.panes import matches, selection
 from tui.modes.debugger.view import DebugView

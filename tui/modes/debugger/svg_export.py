@@ -11,11 +11,11 @@ from typing import Final
 from rich.cells import cell_len
 from rich.style import Style
 
-from cluster.causes.diagram import build_rows
-from cluster.causes.export import Export
-from cluster.causes.folding import rows_between
-from cluster.causes.participants import sort_participants
-from cluster.causes.trace import RunTrace
+from cluster.debugger.diagrams.diagram import build_rows
+from cluster.debugger.diagrams.folding import rows_between
+from cluster.debugger.exports.export import Export
+from cluster.debugger.traces.participants import sort_participants
+from cluster.debugger.traces.trace import RunTrace
 from cluster.text.escaping import escape_xml
 from tui.modes.debugger.panes.diagram import render_all_rows
 from tui.modes.debugger.view import Branch

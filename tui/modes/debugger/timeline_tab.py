@@ -15,15 +15,15 @@ from typing import Any, Protocol
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import TraceIncomplete
-from cluster.causes.detector.state import detector_at
-from cluster.causes.reasons import Reason
 from cluster.core.types import SECOND, Micros
-from cluster.session.playback import Playback
-from cluster.session.recorded_trace import load_recorded_run
-from cluster.session.recording import Recording
-from cluster.telemetry.freeze import lab_age_us
-from cluster.telemetry.turns import GapCause
+from cluster.debugger.answers.claims import TraceIncomplete
+from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.detector.state import detector_at
+from cluster.lab.session.playback import Playback
+from cluster.lab.session.recorded_trace import load_recorded_run
+from cluster.lab.session.recording import Recording
+from cluster.telemetry.reducers.freeze import lab_age_us
+from cluster.telemetry.tracing.turns import GapCause
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.auto_scroll import AutoScroll
 from tui.modes.debugger.lab_timeline import BuiltinLabTimeline, build_timeline

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from cluster.causes.diagram_rows import DiagramRow
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.lab.step_views import StepViews
-from cluster.causes.own.application.timeline import Entry, RequestTimeline
-from cluster.causes.own.failure_story.model import FailureStory
-from cluster.causes.reasons import Reason
-from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
+from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.built_in.step_views import StepViews
+from cluster.debugger.diagrams.diagram_rows import DiagramRow
+from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
+from cluster.debugger.traces.trace import RunTrace
+from cluster.failure_story.model import FailureStory
 from cluster.telemetry.events import LabOpened
 from tui.state import ModeView
 

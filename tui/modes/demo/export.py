@@ -22,7 +22,7 @@ from tui.modes.demo.recordings import open_run_dir
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.loading import build_incident_details
-from tui.modes.incidents.panes.picture import render_comparison
+from tui.modes.incidents.panes.drawings.picture import render_comparison
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
 from tui.state import Row, UiState

@@ -14,7 +14,7 @@ from textual.app import ComposeResult
 from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 

@@ -63,7 +63,7 @@ def _load_moments(view: IncidentView, variant: str) -> list[RunView]:
     from scenarios.catalog import load_incident
     from scenarios.watch.description import load_updates
     from scenarios.watch.picture.moments import list_moments
-    from tui.modes.incidents.panes.picture import prepare_scene
+    from tui.modes.incidents.panes.drawings.picture import prepare_scene
 
     scene = prepare_scene(view, variant)
     assert scene is not None

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.queries.memoize import memoize_last
 from scenarios.drill.lab.observer import DISK_LATENCY, PEER_RTT, REPLICATION_LAG
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC, ObservedProcess

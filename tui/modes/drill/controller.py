@@ -39,8 +39,8 @@ from tui.modes.drill.view import DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
-from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
-from tui.shell.prompts import CommandLine
+from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.input.prompts import CommandLine
 from tui.state import UiState, hints
 from tui.widgets.drawing.spans import text_of
 

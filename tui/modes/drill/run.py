@@ -50,7 +50,7 @@ from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.servers.definition import ServerDrill, build_spec
+from scenarios.drill.servers.loading.definition import ServerDrill, build_spec
 from scenarios.drill.servers.own.preparation import prepare_drill
 from scenarios.drill.servers.progress import load_next_drill
 from scenarios.drill.trainee.actions import LineId, Verb, parse_action

@@ -5,14 +5,14 @@ from __future__ import annotations
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.outline import PlaybackProgress
+from cluster.telemetry.replay.outline import PlaybackProgress
 from tui.modes.drill.layout import DIALOG_PANE, Band, arrange_console
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
 from tui.modes.drill.panes.status import rows as status_rows
 from tui.modes.drill.state import CONSOLE_PANES, DrillState
 from tui.modes.drill.view import DrillView
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 

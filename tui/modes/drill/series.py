@@ -7,7 +7,7 @@ from itertools import pairwise
 from statistics import fmean, median
 from typing import NamedTuple
 
-from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.queries.memoize import memoize_last
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, NS, TRAFFIC, Signal
 from scenarios.drill.trainee.trends import (
     BatchState,

@@ -40,7 +40,7 @@ from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice, QuitOption
-from tui.shell.prompts import CommandLine, PausePrompt
+from tui.shell.input.prompts import CommandLine, PausePrompt
 from tui.state import HOME_SCREEN, StatusText, UiState
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from tui.modes.incidents.panes import details, differences
 from tui.modes.incidents.setting_values import displayed_values
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
-from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import UiState
 from tui.widgets.drawing.spans import text_of
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tui.modes.incidents.panes import timeline
+from tui.modes.incidents.panes.drawings.strips import HIGHLIGHT_GLYPH, SHADES
 from tui.modes.incidents.panes.run_status import CHANGED_MARK
-from tui.modes.incidents.panes.strips import HIGHLIGHT_GLYPH, SHADES
 from tui.modes.incidents.panes.values import CAUSED_BY_FAULT_MARK
 from tui.widgets import sequence
 from tui.widgets.legend import Legend, Symbol, node_symbol

@@ -14,9 +14,9 @@ from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import FaultBegan, NodeState
-from cluster.telemetry.freeze import lab_age_us
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import current_leader
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.quorum import current_leader
+from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.widgets.log_cells import NOT_REPORTED
 

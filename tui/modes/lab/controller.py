@@ -22,13 +22,13 @@ from cluster.commands.dialect import Dialect
 from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId, sorted_by_number
-from cluster.session.live import LiveSession
-from cluster.session.rolling_trace import RollingTrace, TracedSession
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.lab.session.live import LiveSession
+from cluster.lab.session.rolling_trace import RollingTrace, TracedSession
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
-from cluster.telemetry.outline import PlaybackProgress
-from cluster.telemetry.roster import build_roster
-from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.queries.roster import build_roster
+from cluster.telemetry.replay.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab import tuning_prompt
 from tui.modes.lab.command_validation import predict_consequence, validate_command
@@ -60,10 +60,10 @@ from tui.modes.lab.summary import describe_lab_stopped_by_quit, summarize_lab
 from tui.shell import reducer as r
 from tui.shell.action import NO_DANGER, TAB_GROUP, Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
+from tui.shell.input.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PausePrompt
+from tui.shell.input.verbs import find_verb
 from tui.shell.keys import rejection_message
-from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PausePrompt
 from tui.shell.store import CommandResponse
-from tui.shell.verbs import find_verb
 from tui.state import HOME_SCREEN, PreviewLine, Prompt, UiState, hints
 from tui.widgets.drawing.spans import text_of
 

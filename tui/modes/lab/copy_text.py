@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from cluster.commands import display_command
-from cluster.telemetry.log_lines import display_tag
+from cluster.telemetry.reducers.log_lines import display_tag
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import inspector
 from tui.modes.lab.panes.fault_selection import find_selected_fault
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
-from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import UiState
 from tui.widgets.drawing.spans import format_clock, text_of, window_around
 

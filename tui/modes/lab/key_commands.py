@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cluster.commands.verbs.lab_time import PACES
 from cluster.core.types import NodeId
-from cluster.telemetry.quorum import is_running, voters_of
+from cluster.telemetry.queries.quorum import is_running, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.advice import advise
 from tui.modes.lab.panes.fault_preview import target_nodes

@@ -6,11 +6,11 @@ from collections import defaultdict
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, cluster_status
-from cluster.telemetry.reach import measure_reach
-from cluster.telemetry.rumours import STARTUP_RUMOUR, quote_rumour
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.quorum import NO_LEADER, NO_QUORUM, cluster_status
+from cluster.telemetry.queries.reach import measure_reach
+from cluster.telemetry.reducers.freeze import lab_duration_us
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR, quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
 from tui.modes.lab.state import LabState

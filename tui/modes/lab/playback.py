@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
-from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.outline import PlaybackProgress, SearchMatches
+from cluster.telemetry.reducers.log_lines import LogLine
+from cluster.telemetry.replay.outline import PlaybackProgress, SearchMatches
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.log_lines import build_line_filter
 from tui.shell.store import Store
@@ -68,7 +68,7 @@ class Playback(Protocol):
 
 
 if TYPE_CHECKING:
-    from cluster.session.playback import Playback as RecordingPlayback
+    from cluster.lab.session.playback import Playback as RecordingPlayback
 
     # The lab controller casts its session to `Playback`. This makes mypy check that the real class fits.
     _IMPLEMENTATION: type[Playback] = RecordingPlayback

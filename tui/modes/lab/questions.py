@@ -13,15 +13,15 @@ from cluster.commands import parse
 from cluster.commands.model import Put
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.freeze import lab_age_us, lab_duration_us
-from cluster.telemetry.log_lines import KIND_CHECK, KIND_RUMOUR, LogLine
-from cluster.telemetry.outages import peer_outages
-from cluster.telemetry.quorum import NO_QUORUM, NO_WRITES, cluster_status
-from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.leader_request import COMMAND_TIMEOUT_US
+from cluster.telemetry.queries.outages import peer_outages
+from cluster.telemetry.queries.quorum import NO_QUORUM, NO_WRITES, cluster_status
+from cluster.telemetry.queries.roster import find_running_leader
+from cluster.telemetry.reducers.freeze import lab_age_us, lab_duration_us
+from cluster.telemetry.reducers.log_lines import KIND_CHECK, KIND_RUMOUR, LogLine
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 from cluster.telemetry.run_story.model import ActionKind
-from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index

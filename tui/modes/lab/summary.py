@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.presence import stops_on_detach
-from cluster.telemetry.quorum import cluster_status
+from cluster.telemetry.queries.quorum import cluster_status
+from cluster.telemetry.reducers.presence import stops_on_detach
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_minutes
 from tui.modes.lab.state import LabState

@@ -17,9 +17,9 @@ from cluster.commands.targets import CLIENT
 from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.traffic import PHASE_FAILED, PHASE_FINISHING, PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.events import Event
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.traffic import PHASE_FAILED, PHASE_FINISHING, PHASE_RUNNING, PhaseChanged
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.controller import LabController
 from tui.modes.lab.copy_text import format_events, format_selected_row
@@ -39,7 +39,7 @@ from tui.modes.own.view import describe_verdict
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, QuitNotice
-from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import Prompt, UiState
 from tui.widgets.drawing.spans import text_of
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from msgspec.structs import replace
 
 from cluster.commands.dialect import LabKind
-from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.event_types.servers import ServerInfo
 from tui.modes.lab import keys as lab_keys
 from tui.modes.lab.fault_menus import menu_choices
 from tui.modes.lab.footer import BACK_PRIORITY, adapt_escape_key

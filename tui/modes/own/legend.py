@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.commands.dialect import LabKind
-from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.view import SuspicionCause
 from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS

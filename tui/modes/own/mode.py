@@ -22,7 +22,7 @@ from tui.shell.mode import Footer, ModeHelp
 from tui.state import UiState
 
 if TYPE_CHECKING:
-    from cluster.causes.debugger import WriteFile
+    from cluster.debugger.debugger import WriteFile
     from tui.modes.debugger.target import DebugTarget
     from tui.modes.own.controller import ApplicationController, ServersController, UserNodeController
     from tui.modes.own.picture import UserNodePictureController

@@ -8,9 +8,9 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
+from cluster.telemetry.event_types.reported_state import BLANK_NODE_STATE
 from cluster.telemetry.events import NodeState, PeerState, PeerStatus
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.reported_state import BLANK_NODE_STATE
+from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
 from tui.modes.own.view import display_state, reported_number, state_of, term_of
 from tui.widgets.log_cells import NOT_REPORTED

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.freeze import lab_age_us, lab_duration_us
-from cluster.telemetry.script.expectation import WRITES_STOPPED_US
-from cluster.telemetry.servers import UNRESPONSIVE
-from cluster.telemetry.spreads import find_origin
-from cluster.telemetry.traffic import PHASE_RUNNING
+from cluster.scripts.expectation import WRITES_STOPPED_US
+from cluster.telemetry.event_types.servers import UNRESPONSIVE
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING
+from cluster.telemetry.reducers.freeze import lab_age_us, lab_duration_us
+from cluster.telemetry.reducers.spreads import find_origin
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import Overview, Spread, Suspicion
 from tui.modes.own.node_states import with_node_states

@@ -6,16 +6,16 @@ from collections.abc import Callable
 from functools import partial
 from typing import cast
 
-from cluster.causes.own.run import ObservedRun
-from cluster.causes.picture.clip import Clip, Footage
-from cluster.causes.picture.episodes import clip_observed_step, clip_rest, clip_value
-from cluster.causes.picture.focus import Focus
-from cluster.causes.picture.observed import ObservedFocus
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
-from cluster.session.recorded_trace import load_observed_run
-from cluster.session.recording import Recording
-from cluster.telemetry.spreads import Spread
+from cluster.debugger.picture.clip import Clip, Footage
+from cluster.debugger.picture.episodes import clip_observed_step, clip_rest, clip_value
+from cluster.debugger.picture.focus import Focus
+from cluster.debugger.picture.observed import ObservedFocus
+from cluster.debugger.systems.run import ObservedRun
+from cluster.lab.session.recorded_trace import load_observed_run
+from cluster.lab.session.recording import Recording
+from cluster.telemetry.reducers.spreads import Spread
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes.selection import selected_message
 from tui.modes.debugger.view import DebugView

@@ -10,9 +10,9 @@ from typing import Final
 
 from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.log_lines import KIND_FAILED, LogLine, display_tag
-from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.reducers.freeze import lab_duration_us
+from cluster.telemetry.reducers.log_lines import KIND_FAILED, LogLine, display_tag
+from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.text.durations import format_duration
 from tui.modes.lab.panes.events import KIND_STYLES

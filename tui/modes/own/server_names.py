@@ -8,11 +8,11 @@ from functools import lru_cache
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
+from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.outline import Outline, PlaybackProgress
-from cluster.telemetry.server_names import substitute_names
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.reducers.log_lines import LogLine
+from cluster.telemetry.replay.outline import Outline, PlaybackProgress
 from cluster.telemetry.view import ClusterView
 
 ServerNames = tuple[tuple[NodeId, str], ...]  # pairs of a node ID and its server's name

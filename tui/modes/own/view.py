@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.core.types import NodeId
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.event_types.reported_state import ReportedState
+from cluster.telemetry.event_types.servers import CANDIDATE, LEADER, UNRESPONSIVE, ServerInfo
+from cluster.telemetry.event_types.traffic import NodeTraffic
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.reported_state import ReportedState
-from cluster.telemetry.roster import find_running_leader
-from cluster.telemetry.servers import CANDIDATE, LEADER, UNRESPONSIVE, ServerInfo
-from cluster.telemetry.traffic import NodeTraffic
+from cluster.telemetry.queries.roster import find_running_leader
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 

@@ -9,12 +9,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.lab.breakpoints import parse_breakpoints
-from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.picture.clip import Clip, Footage
-from cluster.causes.picture.episodes import clip_episode, clip_rumour, clip_write, find_newest_rumour
-from cluster.causes.picture.frames import Film
 from cluster.core.errors import UsageError
+from cluster.debugger.built_in.breakpoints import parse_breakpoints
+from cluster.debugger.built_in.recorded_run import RecordedRun
+from cluster.debugger.picture.clip import Clip, Footage
+from cluster.debugger.picture.episodes import clip_episode, clip_rumour, clip_write, find_newest_rumour
+from cluster.debugger.picture.frames import Film
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes.selection import selected_step
 from tui.modes.debugger.view import DebugView

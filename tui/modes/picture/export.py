@@ -9,21 +9,21 @@ from math import ceil
 from pathlib import Path
 from typing import Any, Final
 
-from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.descriptions import format_seconds
-from cluster.causes.export import Export
-from cluster.causes.picture.clip import Clip, Footage
-from cluster.causes.picture.episodes import clip_episode, clip_observed_step
-from cluster.causes.picture.focus import Focus
-from cluster.causes.picture.frames import Film
-from cluster.causes.picture.observed import ObservedFocus
-from cluster.causes.trace import RunTrace
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.debugger.answers.descriptions import format_seconds
+from cluster.debugger.debugger import ReadOnlyDebugger
+from cluster.debugger.exports.export import Export
+from cluster.debugger.picture.clip import Clip, Footage
+from cluster.debugger.picture.episodes import clip_episode, clip_observed_step
+from cluster.debugger.picture.focus import Focus
+from cluster.debugger.picture.frames import Film
+from cluster.debugger.picture.observed import ObservedFocus
+from cluster.debugger.traces.trace import RunTrace
 from cluster.text.output_files import write_new_file
 from tui.browser.slides import FRAMES_PER_S, Picture, Slide, build_page
 from tui.modes.picture.legend import LEGEND
 from tui.modes.picture.panes.picture import Staging, render_frame
-from tui.shell.theming import load_styles
+from tui.shell.painting.theming import load_styles
 from tui.state import UiState
 
 CLIP_MAX_S: Final = 180

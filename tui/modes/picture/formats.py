@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.export import Export
-from cluster.causes.trace import RunTrace
+from cluster.debugger.debugger import ReadOnlyDebugger
+from cluster.debugger.exports.export import Export
+from cluster.debugger.traces.trace import RunTrace
 
 
 def add_drawn_formats(debugger: ReadOnlyDebugger[Any]) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.causes.picture.focus import LABELS, REJECTION_LABELS, Weight
+from cluster.debugger.picture.focus import LABELS, REJECTION_LABELS, Weight
 from tui.modes.picture.panes.traffic import label_style
 from tui.widgets.legend import Legend, Symbol, node_symbol
 

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.picture.clip import LOSS_SHOWN_S, REAL_TIME_FLIGHT_S, Clip, Footage
-from cluster.causes.picture.focus import PROTOCOL_NAMES, RAFT, Focus
-from cluster.causes.picture.frames import Film, Frame
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
+from cluster.debugger.picture.clip import LOSS_SHOWN_S, REAL_TIME_FLIGHT_S, Clip, Footage
+from cluster.debugger.picture.focus import PROTOCOL_NAMES, RAFT, Focus
+from cluster.debugger.picture.frames import Film, Frame
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.live import topology
 from tui.modes.lab.state import LabState

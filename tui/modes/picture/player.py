@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from cluster.causes.picture.frames import Film
+from cluster.debugger.picture.frames import Film
 from tui.modes.picture.view import PictureView
 
 _SPEED_RANGE = (0.25, 8.0)

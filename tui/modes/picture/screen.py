@@ -5,7 +5,7 @@ from __future__ import annotations
 from textual.app import ComposeResult
 
 from tui.modes.picture.view import PictureView
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
 
 

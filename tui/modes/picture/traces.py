@@ -5,16 +5,16 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.own.run import ObservedRun
-from cluster.causes.picture.focus import RUMOUR, SUSPICION, Focus
 from cluster.core.errors import UsageError
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import MS, SECOND, Micros
-from cluster.session.playback import Playback
-from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
-from cluster.session.recording import Recording
-from cluster.session.trace_reader import TraceReader
+from cluster.debugger.built_in.recorded_run import RecordedRun
+from cluster.debugger.picture.focus import RUMOUR, SUSPICION, Focus
+from cluster.debugger.systems.run import ObservedRun
+from cluster.lab.session.playback import Playback
+from cluster.lab.session.recorded_trace import END_OF_TIME_US, load_recorded_run
+from cluster.lab.session.recording import Recording
+from cluster.lab.session.trace_reader import TraceReader
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.questions import Question
 from tui.modes.lab.state import LabState

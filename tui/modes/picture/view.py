@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.causes.picture.frames import Frame
+from cluster.debugger.picture.frames import Frame
 from tui.modes.picture.state import Playback
 from tui.state import ModeView
 

@@ -19,15 +19,15 @@ from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import Micros
-from cluster.session.live import LiveSession
-from cluster.session.milestones import find_milestones
-from cluster.session.playback import Playback
-from cluster.session.recording import Recording
-from cluster.session.reenactment_worker import ReenactmentRequest, read_events, reenact_in_worker
+from cluster.lab.session.live import LiveSession
+from cluster.lab.session.milestones import find_milestones
+from cluster.lab.session.playback import Playback
+from cluster.lab.session.recording import Recording
+from cluster.lab.session.reenactment_worker import ReenactmentRequest, read_events, reenact_in_worker
 from cluster.sim.reenactment.script import format_script
 from cluster.sim.reenactment.search import check_can_reenact
 from cluster.telemetry.impact.builder import is_schedule
-from cluster.telemetry.rumours import STARTUP_RUMOUR
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 from cluster.text.output_files import write_new_file
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.mode import LabMode

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 from weakref import WeakSet
 
-from cluster.sim.debugger import Debugger
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.text.output_files import write_atomically
 from tui.modes import debugger as debugger_package

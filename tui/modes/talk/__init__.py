@@ -1,1 +1,1 @@
-"""Presents a talk: `faultline demo --talk`. `cluster.talks` runs the steps and defines the terms."""
+"""Presents a talk: `faultline demo --talk`. `scenarios.talks` runs the steps and defines the terms."""

@@ -10,17 +10,17 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.causes.picture.clip import Clip
-from cluster.causes.picture.frames import Film
 from cluster.core.errors import FaultlineError, UsageError
-from cluster.sim.staged_run import Action as StagedAction
-from cluster.talks.improvisation import improvise
-from cluster.talks.live import LivePerformance
-from cluster.talks.recorded import RecordedPerformance
-from cluster.talks.scenes import Scene, collect_values
-from cluster.talks.simulated import SimulatedPerformance
-from cluster.talks.talk import Talk
-from cluster.talks.values import fill
+from cluster.debugger.picture.clip import Clip
+from cluster.debugger.picture.frames import Film
+from cluster.sim.debugging.staged_run import Action as StagedAction
+from scenarios.talks.improvisation import improvise
+from scenarios.talks.live import LivePerformance
+from scenarios.talks.recorded import RecordedPerformance
+from scenarios.talks.scenes import Scene, collect_values
+from scenarios.talks.simulated import SimulatedPerformance
+from scenarios.talks.talk import Talk
+from scenarios.talks.values import fill
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.picture.mode import PictureMode
 from tui.modes.picture.player import Player
@@ -31,7 +31,7 @@ from tui.modes.talk.panes.stage import LAB_PANES
 from tui.modes.talk.view import STOPPED, TalkView
 from tui.shell.action import Action
 from tui.shell.controller import Context, Controller, QuitNotice
-from tui.shell.prompts import CommandLine
+from tui.shell.input.prompts import CommandLine
 from tui.state import UiState
 
 # The actions that interrupt a running step. `n` is not one of them, because it is easily pressed twice.

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final, TypeVar
 
-from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand
 from cluster.commands import Roster, complete, parse
 from cluster.commands.dialect import LAB
 from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
-from cluster.sim.staged_run import Action
-from cluster.talks.scenes import Scene
-from cluster.telemetry.turns import SentMessage
+from cluster.debugger.debug_commands import DelayMessage, Drop, LabCommand
+from cluster.sim.debugging.staged_run import Action
+from cluster.telemetry.tracing.turns import SentMessage
+from scenarios.talks.scenes import Scene
 from tui.modes.talk.state import DELAY_US
 from tui.modes.talk.view import TalkView
-from tui.shell.verbs import find_verb
+from tui.shell.input.verbs import find_verb
 from tui.state import PreviewLine, hints
 
 NODE_VERBS: Final = {"crash-node": "crash", "restart-node": "restart", "time-out-node": "timeout"}

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from cluster.causes.picture.clip import Clip
-from cluster.causes.picture.frames import Film
-from cluster.talks.scenes import Scene
-from cluster.talks.talk import Talk
+from cluster.debugger.picture.clip import Clip
+from cluster.debugger.picture.frames import Film
+from scenarios.talks.scenes import Scene
+from scenarios.talks.talk import Talk
 from tui.browser.slides import Picture, Slide, build_page
 from tui.modes.picture.export import PAGE_LEGEND, list_pictures
 from tui.modes.talk.panes import stage

@@ -8,7 +8,7 @@ from textual.app import ComposeResult
 from tui.modes.talk.panes.caption import render_status
 from tui.modes.talk.view import TalkView
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from cluster.talks.scenes import Scene
-from cluster.talks.talk import Step, Talk
-from cluster.telemetry.turns import SentMessage
+from cluster.telemetry.tracing.turns import SentMessage
+from scenarios.talks.scenes import Scene
+from scenarios.talks.talk import Step, Talk
 from tui.modes.picture.view import PictureView
 from tui.modes.talk.state import TalkState
 from tui.state import ModeView

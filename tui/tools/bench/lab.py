@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Callable
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec

@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.external.sim.plan import SweepPlan, build_plan
+from cluster.systems.sim.plan import SweepPlan, build_plan
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.output_files import write_atomically
 

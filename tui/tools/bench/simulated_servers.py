@@ -10,14 +10,14 @@ import psutil
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, SECOND, Micros
-from cluster.external.server_spec import count_default_clients
-from cluster.external.sim.driver import run_program
-from cluster.external.sim.plan import DEFAULT_DURATION_US, build_plan, choose_setup
-from cluster.external.sim.run.launcher import Launcher
-from cluster.external.sim.search.sweep import open_servers
-from cluster.external.sim.servers.files import add_servers, load_simulated_servers
-from cluster.external.sim.setup import ProgramSetup
 from cluster.runtime.platform.memory import measure_proportional_bytes
+from cluster.systems.server_spec import count_default_clients
+from cluster.systems.sim.driver import run_program
+from cluster.systems.sim.plan import DEFAULT_DURATION_US, build_plan, choose_setup
+from cluster.systems.sim.run.launcher import Launcher
+from cluster.systems.sim.search.sweep import open_servers
+from cluster.systems.sim.servers.files import add_servers, load_simulated_servers
+from cluster.systems.sim.setup import ProgramSetup
 from cluster.telemetry.specs import UserNodeOptions
 from tui.tools.bench.report import Progress, Report, Target, table
 

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from textual.pilot import Pilot
 
-from cluster.session.idle import IdleSession
-from cluster.session.protocol import Session
+from cluster.lab.session.idle import IdleSession
+from cluster.lab.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.debugger.controller import COMMAND_TASK_NAME

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable
 from cluster.core.types import Micros
 from cluster.telemetry.events import Event, NodeState
 from cluster.telemetry.fold import fold
-from cluster.telemetry.quorum import current_leader
-from cluster.telemetry.reach import measure_reach
+from cluster.telemetry.queries.quorum import current_leader
+from cluster.telemetry.queries.reach import measure_reach
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.modes.lab.panes.suspicion import current_reports
 from tui.widgets.drawing.node_glyphs import display_states

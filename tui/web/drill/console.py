@@ -21,7 +21,7 @@ from typing import Any
 from msgspec.structs import replace
 from rich.cells import set_cell_size
 
-from cluster.session.idle import IdleSession
+from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.drill.engine.host_access import OPERATOR_ONLY
 from scenarios.drill.engine.team import Member, Role
@@ -29,9 +29,9 @@ from tui.modes.drill.layout import PaneBox
 from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.shell import reducer as r
 from tui.shell.controller import Click, Context
-from tui.shell.footer import action_at
-from tui.shell.keyboard import Keyboard
+from tui.shell.input.keyboard import Keyboard
 from tui.shell.mode_set import ModeSet
+from tui.shell.painting.footer import action_at
 from tui.shell.store import Store
 from tui.state import Row, UiState
 from tui.web.drill.controller import TeamController, TeamMode

@@ -17,11 +17,11 @@ from tui.modes.drill.layout import DIALOG_PANE, Band, PaneBox
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
 from tui.modes.drill.screens import DebriefScreen
 from tui.modes.drill.state import DrillState
-from tui.shell import help_layout
-from tui.shell.footer import key_rows, preview_height, prompt_rows
-from tui.shell.help_entries import help_entries, main_entries
+from tui.shell.help import help_layout
+from tui.shell.help.help_entries import help_entries, main_entries
 from tui.shell.mode_set import ModeSet
-from tui.shell.painter import Painter
+from tui.shell.painting.footer import key_rows, preview_height, prompt_rows
+from tui.shell.painting.painter import Painter
 from tui.state import Row, UiState
 from tui.web.drill import panes
 from tui.web.drill.layout import NARROW_WIDTH, arrange, find_focused_pane, is_small, list_focusable_panes

@@ -15,7 +15,7 @@ from textual import events
 from tui.app import FaultlineApp
 from tui.shell.mode import View
 from tui.shell.overlays import Overlay
-from tui.shell.painter import Painter
+from tui.shell.painting.painter import Painter
 from tui.state import Row, UiState
 from tui.terminal.screen_capture import PrivateScreen
 from tui.web.links import Link

@@ -9,9 +9,9 @@ Invariant: a state is shown by shape and letter, never by colour alone, in ASCII
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import current_leader
-from cluster.telemetry.roster import current_members
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.quorum import current_leader
+from cluster.telemetry.queries.roster import current_members
 from cluster.telemetry.view import ClusterView, NodeView
 
 # Maps a display state to (glyph, ASCII glyph, letter).

@@ -17,11 +17,11 @@ from typing import NamedTuple
 
 from cluster.text.phrases import join_words
 from scenarios.drill.report.change_risks import assess_risk
-from scenarios.drill.servers.causes_file import FILES_LISTING, SETTINGS_LISTING, CausesFile, ListingTable
 from scenarios.drill.servers.comparison.differences import Difference, compare, fold_parts
 from scenarios.drill.servers.comparison.listing import Listing, parse_items
 from scenarios.drill.servers.comparison.wording import Wording
-from scenarios.drill.servers.inspection import ScriptRunner
+from scenarios.drill.servers.loading.causes_file import FILES_LISTING, SETTINGS_LISTING, CausesFile, ListingTable
+from scenarios.drill.servers.outcome.inspection import ScriptRunner
 
 _TIMEOUT_S = 15.0
 _BUSY_FILE = "is-listing"  # `startup.sh` holds back commands while it exists

@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
-from cluster.external.app.labels import name_statement
-from cluster.net.decoding.redis import is_blocking
-from cluster.telemetry.servers import ServerInfo
-from cluster.telemetry.traffic import RequestRecord, RequestsLogged
+from cluster.systems.decoding.redis import is_blocking
+from cluster.systems.trials.labels import name_statement
+from cluster.telemetry.event_types.servers import ServerInfo
+from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
 
 NO_RESPONSE = "no response"
 _HTTP_STATUS = re.compile(r"[1-5][0-9]{2}\b")

@@ -8,17 +8,17 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from cluster.causes.own.failure_story.builder import build_failure_story
-from cluster.causes.own.failure_story.records import StoryRecords
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
+from cluster.failure_story.builder import build_failure_story
+from cluster.failure_story.records import StoryRecords
+from cluster.lab.session.commander import LabCommander
 from cluster.server_file.model import ServerFile
-from cluster.session.commander import LabCommander
+from cluster.telemetry.event_types.traffic import PHASE_FINISHED
 from cluster.telemetry.events import CheckStatusChanged, Event
-from cluster.telemetry.traffic import PHASE_FINISHED
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.server_outcome import ApplicationFinding, ApplicationOutcome
-from scenarios.drill.servers.final_steps import FinalSteps
+from scenarios.drill.servers.outcome.final_steps import FinalSteps
 
 # The trainee is waiting, so a check gets less time than its `within` may allow. An outage's backlog drains sooner.
 WITHIN_MAX_S = 30

@@ -14,21 +14,21 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.lab.session.commander import LabCommander
 from cluster.server_file.model import ServerFile
-from cluster.session.commander import LabCommander
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING, RequestsLogged
 from cluster.telemetry.events import Event
-from cluster.telemetry.traffic import PHASE_RUNNING, RequestsLogged
 from cluster.text.escaping import escape_line
 from scenarios.drill.engine.journal import Listener
-from scenarios.drill.servers import shells
 from scenarios.drill.servers.alerts import ServerAlertMonitor
-from scenarios.drill.servers.definition import ServerDrill, Setup, build_survey_lab, find_files, has_causes_file
-from scenarios.drill.servers.jobs import TASK_FILE
+from scenarios.drill.servers.loading.definition import ServerDrill, Setup, build_survey_lab, find_files, has_causes_file
+from scenarios.drill.servers.loading.jobs import TASK_FILE
 from scenarios.drill.servers.observer import ServerObserver
-from scenarios.drill.servers.operations import Operations
 from scenarios.drill.servers.own.baseline import Baseline, measure_baseline
 from scenarios.drill.servers.own.calls import Call, CallLog
 from scenarios.drill.servers.own.traffic import DriverTraffic
+from scenarios.drill.servers.shell import shells
+from scenarios.drill.servers.shell.operations import Operations
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Connection, Request
 from scenarios.drill.servers.workbench import Workbench, open_lab
 

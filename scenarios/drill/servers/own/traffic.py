@@ -16,22 +16,22 @@ from math import ceil
 
 from msgspec.structs import replace
 
-from cluster.causes.own.failure_story.records import StoryRecords
+from cluster.failure_story.records import StoryRecords
 from cluster.server_file.log_secrets import LogMasker
 from cluster.server_file.passwords import mask_passwords
+from cluster.telemetry.event_types.traffic import RequestsLogged
 from cluster.telemetry.events import Event
-from cluster.telemetry.traffic import RequestsLogged
 from scenarios.drill.engine.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
 from scenarios.drill.servers.alerts import WORK_STALLED
-from scenarios.drill.servers.final_steps import FinalSteps
-from scenarios.drill.servers.measurements import ALERT_LOG, REQUEST_LOG
-from scenarios.drill.servers.operations import ROUTES
+from scenarios.drill.servers.outcome.final_steps import FinalSteps
+from scenarios.drill.servers.outcome.measurements import ALERT_LOG, REQUEST_LOG
 from scenarios.drill.servers.own.baseline import Baseline
 from scenarios.drill.servers.own.calls import Call, CallLog, Route
 from scenarios.drill.servers.own.checks import run_checks
 from scenarios.drill.servers.own.route_meter import WINDOW_S, RouteMeter, find_silence_max_s
 from scenarios.drill.servers.own.written_tables import WrittenTables
-from scenarios.drill.servers.shells import ScriptResult
+from scenarios.drill.servers.shell.operations import ROUTES
+from scenarios.drill.servers.shell.shells import ScriptResult
 from scenarios.drill.servers.traffic import Clock, Connection, Request, ShellCommand, Thresholds
 from scenarios.drill.trainee.log_lines import Level
 from scenarios.drill.trainee.routes import RouteState, format_latency, format_routes

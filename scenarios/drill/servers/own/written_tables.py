@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 
-from cluster.telemetry.traffic import RequestRecord
+from cluster.telemetry.event_types.traffic import RequestRecord
 
 _ITEM = re.compile(r"(?:table|view) (?P<table>.+), (?P<part>rows|deleted rows|storage)")
 _DELETION = re.compile(r"\b(delete|merge)\b", re.IGNORECASE)

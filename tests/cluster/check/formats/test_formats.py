@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from cluster.check.formats import FORMATS, detect_format, jsonl, read
 from cluster.check.formats.entry import KINDS, HistoryEntry, Malformed, SkipReasons
-from cluster.telemetry.history_line import RESET_OPERATION, HistoryLine
+from cluster.telemetry.history.history_line import RESET_OPERATION, HistoryLine
 from tests.cluster.examples import given_examples
 
 # One history in three formats: p1 writes 1, the nemesis acts, p2 swaps 1 for 2, p1's read times out,

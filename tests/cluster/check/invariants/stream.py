@@ -19,7 +19,7 @@ from cluster.telemetry.events import (
     TermRun,
     VoteReported,
 )
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 
 def state(

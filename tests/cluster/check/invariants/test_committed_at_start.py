@@ -10,7 +10,7 @@ from cluster.core.raft.membership import Membership
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
 from cluster.telemetry.events import Event, LabOpened, NodeReady, ProcessChanged
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 pytestmark = pytest.mark.exhaustive
 

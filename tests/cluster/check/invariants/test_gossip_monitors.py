@@ -16,9 +16,9 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.core.gossip.status import DetectorSettings
 from cluster.core.policy import DetectPolicy, GossipPolicy
 from cluster.core.types import MS, SECOND
-from cluster.telemetry import gossip_invariants as names
+from cluster.telemetry.event_types import gossip_invariants as names
+from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import ClockGap, FaultBegan, SuspicionChanged, TelemetryLost
-from cluster.telemetry.violations import ViolationDetail
 from tests.cluster.examples import scaled_examples
 
 SETTINGS = DetectorSettings.from_policies(GossipPolicy(), DetectPolicy())

@@ -10,7 +10,7 @@ from cluster.check.invariants.state_machine_safety import DIGESTS_KEPT_MAX
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.telemetry.events import Event, FaultBegan, ProcessChanged, TelemetryLost
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.check.invariants.stream import (
     commit,
     correct,

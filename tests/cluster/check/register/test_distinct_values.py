@@ -9,7 +9,7 @@ import pytest
 from cluster.check.operations import build_operations
 from cluster.check.register import distinct_values
 from cluster.check.register.distinct_values import prove_linearizable
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.check import histories
 from tests.cluster.check.histories import CorrectRegisters, random_history, with_distinct_writes
 from tests.cluster.check.test_history_checker import check_lines, entries

@@ -14,7 +14,7 @@ from cluster.check.operations import build_operations
 from cluster.check.register import key_checker
 from cluster.check.register.initial_values import UNSTATED
 from cluster.check.register.witness import build_witness
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import random_history
 from tests.cluster.check.objects import Store

@@ -10,7 +10,7 @@ from cluster.check.live_checker import LiveChecker, check
 from cluster.check.register import register
 from cluster.check.register.bounds import Bounds
 from cluster.core.types import SECOND
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, history
 
 CROWD = (

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cluster.check.formats.jsonl import entries_of_recording
 from cluster.check.operations import build_operations
 from cluster.check.register.refusals import find_unexplained_refusals
-from cluster.telemetry.history_line import NOT_SWAPPED
+from cluster.telemetry.history.history_line import NOT_SWAPPED
 from tests.cluster.check.histories import CorrectRegisters, history, linearizable, random_history
 
 WRITE_A = "0 invoke w a; 0 ok w a"

@@ -8,7 +8,7 @@ from cluster.check.states import fields, lines, log
 from cluster.check.states.fields import ProgramState
 from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState, StateLog, update_log
-from cluster.telemetry.reported_state import FIELDS_MAX, ReportedState
+from cluster.telemetry.event_types.reported_state import FIELDS_MAX, ReportedState
 
 NODES = ("n0", "n1", "n2")
 

@@ -12,7 +12,7 @@ from cluster.core.kv.ops import Cas, Get, InSession, OpenSession, Put, Reply, Se
 from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.kv.store import Store
 from cluster.core.policy import ClientPolicy
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 ONCE, SAFE, BLIND = ClientPolicy(), ClientPolicy(attempts=4), ClientPolicy(retry_without_session=True)
 CLIENTS, STEPS = 4, 1_000

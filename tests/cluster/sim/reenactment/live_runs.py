@@ -5,10 +5,10 @@ from functools import cache
 from msgspec.structs import replace
 
 from cluster.sim.run import run
-from cluster.sim.script_parsing import compile_script
+from cluster.sim.scripting.script_parsing import compile_script
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import FaultBegan, RoleReported
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 
 def list_events(setup):

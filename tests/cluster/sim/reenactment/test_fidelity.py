@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND
+from cluster.lab.supervisor.opened_event import build_opened_event
 from cluster.sim.reenactment.fidelity import describe_fidelity
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.sim.reenactment.window import Window
-from cluster.supervisor.opened_event import build_opened_event
 from cluster.telemetry.events import SuspicionChanged
 
 NODES = ("n1", "n2", "n3")

@@ -5,10 +5,10 @@ from contextlib import closing
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.session.milestones import MilestoneJournal, find_milestones
-from cluster.session.recorded_reenactment import add_needed_history, read_used_events
-from cluster.session.recording import Recording
-from cluster.session.reenactment_worker import read_events
+from cluster.lab.session.milestones import MilestoneJournal, find_milestones
+from cluster.lab.session.recorded_reenactment import add_needed_history, read_used_events
+from cluster.lab.session.recording import Recording
+from cluster.lab.session.reenactment_worker import read_events
 from cluster.sim.reenactment.live_run import LiveRun
 from cluster.telemetry.events import OpsCounted
 from tests.cluster.telemetry.impact.runs import simulate_with_clients

@@ -7,11 +7,11 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
-from cluster.sim.debugger import Debugger
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.reenactment.search import reenact
-from cluster.sim.repro import decode_repro, replay
+from cluster.sim.repros.repro import decode_repro, replay
 from cluster.telemetry import events as e
-from cluster.telemetry.traffic import KIND_USER_NODES
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 from tests.cluster.sim.reenactment.live_runs import is_election, list_events, list_faults, list_leaders, play
 
 pytestmark = pytest.mark.exhaustive

@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from cluster.supervisor.operation_stats import OperationStats
-from cluster.telemetry.history_line import NOT_SWAPPED, HistoryLine
+from cluster.lab.supervisor.operation_stats import OperationStats
+from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.view import SAMPLE_INTERVAL_US
 from tests.cluster.telemetry.run_story.runs import simulate_records
 

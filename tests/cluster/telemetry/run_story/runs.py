@@ -1,9 +1,9 @@
 """Simulated runs for the tests of the story."""
 
-from cluster.sim.script_parsing import compile_script
+from cluster.sim.scripting.script_parsing import compile_script
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 
 
 def simulate(script, seconds, seed=0, nodes=5):

@@ -8,13 +8,13 @@ import pytest
 
 from cluster.core.types import FRAME_BYTES_MAX, MS
 from cluster.faults.plan import FaultPlan, LinkFault
-from cluster.session.playback import Playback
-from cluster.session.recording import Recording
+from cluster.lab.session.playback import Playback
+from cluster.lab.session.recording import Recording
 from cluster.telemetry import events as e
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES, PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.run_story.model import EFFECTS_MAX, ENTRIES_MAX, Story, list_effects
 from cluster.telemetry.run_story.wording import describe_action, describe_delay, describe_effect
-from cluster.telemetry.traffic import KIND_USER_NODES, PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.run_story.runs import simulate
 

@@ -18,7 +18,7 @@ from scenarios.catalog import load_incident
 from scenarios.drill.engine.checkpoints import checkpointing
 from scenarios.drill.engine.factory import plan_drill
 from scenarios.drill.report.history import load_all
-from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.faultline_runs import ROOT, faultline
 from tui.modes.drill.run import DrillOptions, DrillRun

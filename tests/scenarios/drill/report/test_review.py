@@ -11,8 +11,8 @@ from scenarios.drill.report.postmortem import render_postmortem
 from scenarios.drill.report.review_model import Statement
 from scenarios.drill.report.saved_drill import FORMAT
 from scenarios.drill.scoring.score import Reason
-from scenarios.drill.servers.application import Request
-from scenarios.drill.servers.measurements import count_by_second, find_outages
+from scenarios.drill.servers.orders.application import Request
+from scenarios.drill.servers.outcome.measurements import count_by_second, find_outages
 from scenarios.drill.trainee.actions import DrillAction, Verb
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill, with_log
 from tui.cli.drill.report import format_drill_report

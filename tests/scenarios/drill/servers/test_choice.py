@@ -7,9 +7,9 @@ import msgspec
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from scenarios.drill.servers import definition
-from scenarios.drill.servers.definition import build_spec, load_server_drill, plan_server_drill
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
+from scenarios.drill.servers.loading import definition
+from scenarios.drill.servers.loading.definition import build_spec, load_server_drill, plan_server_drill
 from tests.programs import needs
 from tests.scenarios.drill.servers.files import CAUSES, write_drill
 

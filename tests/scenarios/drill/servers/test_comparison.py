@@ -5,12 +5,12 @@ import os
 
 import pytest
 
-from scenarios.drill.servers.causes_file import CausesFile, FilesTable, ListingTable, SettingsTable, ShellTable
 from scenarios.drill.servers.comparison.recorder import Report, StateRecorder
 from scenarios.drill.servers.comparison.store_lister import group_keys
-from scenarios.drill.servers.measurements import find_alert_peak
-from scenarios.drill.servers.shells import ScriptResult
-from scenarios.drill.servers.workspace import create_workspace
+from scenarios.drill.servers.loading.causes_file import CausesFile, FilesTable, ListingTable, SettingsTable, ShellTable
+from scenarios.drill.servers.outcome.measurements import find_alert_peak
+from scenarios.drill.servers.shell.shells import ScriptResult
+from scenarios.drill.servers.shell.workspace import create_workspace
 from scenarios.drill.trainee.observations import BatchObservation, ObservedLine
 from tests.programs import needs
 

@@ -10,11 +10,11 @@ import pytest
 
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
-from scenarios.drill.servers.causes_file import CausesFile, ServerCause, ShellTable
-from scenarios.drill.servers.definition import load_server_drill
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.servers.shells import IMPORT_ROOT
-from scenarios.drill.servers.workspace import create_workspace, keep_used_firewalls
+from scenarios.drill.servers.loading.causes_file import CausesFile, ServerCause, ShellTable
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.shell.shells import IMPORT_ROOT
+from scenarios.drill.servers.shell.workspace import create_workspace, keep_used_firewalls
 from tests.namespaces import WITHOUT_NAMESPACES, needs_namespaces
 from tests.programs import needs
 from tests.scenarios.drill.servers import files

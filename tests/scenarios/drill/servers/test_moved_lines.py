@@ -9,7 +9,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.factory import create_session, plan_drill
 from scenarios.drill.scoring.rules.evidence import assess_pins
 from scenarios.drill.servers.changes import plan_changes
-from scenarios.drill.servers.definition import build_spec, load_server_drill
+from scenarios.drill.servers.loading.definition import build_spec, load_server_drill
 from scenarios.drill.servers.moved_lines import list_old_changes
 from scenarios.drill.trainee.actions import parse_action, parse_drill_script
 from scenarios.drill.trainee.log_lines import ObservedLine

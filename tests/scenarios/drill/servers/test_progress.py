@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.report.history import save
 from scenarios.drill.report.saved_drill import QUIT
-from scenarios.drill.servers.causes_file import read_causes_file
-from scenarios.drill.servers.definition import build_spec, find_files, load_server_drill
+from scenarios.drill.servers.loading.causes_file import read_causes_file
+from scenarios.drill.servers.loading.definition import build_spec, find_files, load_server_drill
 from scenarios.drill.servers.progress import Progress, list_next_causes, summarize_progress
 from tests.programs import needs
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill

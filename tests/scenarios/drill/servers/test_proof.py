@@ -24,9 +24,9 @@ from scenarios.drill.engine.server_outcome import (
 )
 from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.servers import proof
-from scenarios.drill.servers.causes_file import ServerCause, Trial
-from scenarios.drill.servers.shells import ScriptResult
-from scenarios.drill.servers.trial import HOST_OVERLOADED
+from scenarios.drill.servers.loading.causes_file import ServerCause, Trial
+from scenarios.drill.servers.outcome.trial import HOST_OVERLOADED
+from scenarios.drill.servers.shell.shells import ScriptResult
 from scenarios.drill.trainee.observations import BatchObservation, ObservedLine
 from scenarios.records.outcome import AlertFired
 from tests.programs import needs

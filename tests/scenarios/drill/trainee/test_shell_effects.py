@@ -2,8 +2,8 @@
 
 import pytest
 
-from scenarios.drill.servers.causes_file import read_causes_file
-from scenarios.drill.servers.systems import SYSTEMS, find_shipped_files
+from scenarios.drill.servers.loading.causes_file import read_causes_file
+from scenarios.drill.servers.loading.systems import SYSTEMS, find_shipped_files
 from scenarios.drill.trainee.shell_effects import Effect, classify, is_read_only
 
 

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from cluster.check.reporting import registers
-from cluster.session.journal import HistoryFile, Journal
+from cluster.lab.session.journal import HistoryFile, Journal
 from cluster.telemetry.events import SupervisorTick
-from cluster.telemetry.history_line import RESET_OPERATION, HistoryLine
+from cluster.telemetry.history.history_line import RESET_OPERATION, HistoryLine
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.sample_events import opened
 from tui.cli import run

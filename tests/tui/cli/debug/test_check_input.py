@@ -147,6 +147,6 @@ def test_records_without_operations_are_rejected_before_the_end(monkeypatch):
 
 
 def test_memory_exhaustion_exits_4_and_names_the_history(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr("cluster.session.history_input.decode_text", lambda data: bytes(1 << 62))
+    monkeypatch.setattr("cluster.lab.session.history_input.decode_text", lambda data: bytes(1 << 62))
     assert check(tmp_path, "{}", name="large.jsonl") == ENVIRONMENT
     assert "large.jsonl" in capsys.readouterr().err

@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from cluster.session.history_files import CheckObserver, CheckOptions, check_text
-from cluster.session.journal import Journal
-from cluster.telemetry.history_line import HistoryLine
+from cluster.lab.session.history_files import CheckObserver, CheckOptions, check_text
+from cluster.lab.session.journal import Journal
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.cluster.telemetry.sample_events import opened
 from tests.tui.cli.debug.test_check import GOOD, check
 from tui.cli import run

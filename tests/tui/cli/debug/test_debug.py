@@ -15,16 +15,16 @@ from xml.etree import ElementTree as ET
 import msgspec
 import pytest
 
-from cluster.causes.diagram import build_rows
+from cluster.debugger.diagrams.diagram import build_rows
+from cluster.lab.session.journal import Journal
 from cluster.net.wire import CONTROL
-from cluster.session.journal import Journal
-from cluster.sim.repro import build_repro, encode_repro
+from cluster.sim.repros.repro import build_repro, encode_repro
 from cluster.sim.run import run as play
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.events import LabClosed
-from tests.cluster.causes.live_reports import START_US, events, reports
-from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
+from tests.cluster.debugger.live_reports import START_US, events, reports
+from tests.cluster.debugger.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened
 from tui.cli import run
 from tui.modes.debugger.panes.diagram import HEADING_INTERVAL_ROWS

@@ -8,7 +8,7 @@ import pytest
 
 from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import Setup
-from cluster.sweep import seeds
+from cluster.sim.sweep import seeds
 from tui.cli import run
 from tui.cli.debug import script_debug
 

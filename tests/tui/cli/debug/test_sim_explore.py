@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.sweep.test_dask_engine import farm
+from tests.cluster.sim.sweep.test_dask_engine import farm
 from tests.programs import needs
 from tui.cli import run
 

@@ -14,18 +14,18 @@ import psutil
 import pytest
 
 import faultline
-from cluster.external.sim.runtimes.choice import resolve_native
-from cluster.external.sim.runtimes.process import NodeProcess
-from cluster.external.sim.runtimes.turns import NodeHung
+from cluster.systems.sim.runtimes.choice import resolve_native
+from cluster.systems.sim.runtimes.process import NodeProcess
+from cluster.systems.sim.runtimes.turns import NodeHung
 from tests.architecture.source import CHECKOUT
-from tests.cluster.supervisor.labs import ProcessWatcher, read_descendants
-from tests.cluster.sweep.test_dask_engine import farm
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, read_descendants
+from tests.cluster.sim.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import environment
 from tests.programs import needs, require
 from tui.cli import run
 
 pytestmark = [pytest.mark.exhaustive, needs("native")]
-NODES = CHECKOUT / "tests/cluster/external/sim/native_nodes"
+NODES = CHECKOUT / "tests/cluster/systems/sim/native_nodes"
 COUNTER = ("-w", "g-counter", "-n", "2", "--rate", "10", "--for", "4s")
 POWER = (*COUNTER, "--faults", "crash,power", "--seeds", "0..3")
 IDS = ("-w", "unique-ids", "-n", "2", "--rate", "10", "--for", "3s", "--faults", "none", "--seeds", "0..1")

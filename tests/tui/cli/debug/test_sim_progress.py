@@ -8,7 +8,7 @@ import signal
 import pytest
 
 from cluster.runtime import native
-from cluster.sweep.totals import SweepTotals
+from cluster.sim.sweep.totals import SweepTotals
 from tui.cli import run
 from tui.cli.debug import sweep_progress
 
@@ -43,9 +43,9 @@ def test_notice_replaces_the_progress_line(monkeypatch, capsys):
 def test_sigterm_while_a_repro_is_recorded_keeps_the_report(monkeypatch, capsys, tmp_path, request):
     inherited = signal.signal(signal.SIGTERM, signal.SIG_DFL)  # another command in this process may have changed it
     request.addfinalizer(lambda: signal.signal(signal.SIGTERM, inherited))
-    monkeypatch.setattr("cluster.sweep.repro_files.build_repro", lambda _: signal.raise_signal(signal.SIGTERM))
+    monkeypatch.setattr("cluster.sim.sweep.repro_files.build_repro", lambda _: signal.raise_signal(signal.SIGTERM))
     (tmp_path / "script.txt").write_text("at 0 crash all\nat 0.1 expect leader within 100ms", encoding="utf-8")
-    monkeypatch.setattr("cluster.sweep.seeds.shrink", lambda outcome, _: outcome)
+    monkeypatch.setattr("cluster.sim.sweep.seeds.shrink", lambda outcome, _: outcome)
     code = run(["sim", "--seeds", "0..0", "--script", str(tmp_path / "script.txt"), "--out", str(tmp_path), "--json"])
     (failure,) = json.loads(capsys.readouterr().out)["violations"]
     assert (code, failure["repro"], signal.getsignal(signal.SIGTERM)) == (130, "", signal.SIG_DFL)

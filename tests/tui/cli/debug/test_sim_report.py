@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from cluster.commands.settings import bug_settings
 from cluster.sim.counters import RunCounters
-from cluster.sweep.exposing_runs import format_exposing_command
-from cluster.sweep.seeds import sweep
-from cluster.sweep.totals import Failure
+from cluster.sim.sweep.exposing_runs import format_exposing_command
+from cluster.sim.sweep.seeds import sweep
+from cluster.sim.sweep.totals import Failure
 from tui.cli import run
 from tui.cli.debug.sim_report import format_sweep_report
 from tui.cli.launcher_name import with_launcher_name
@@ -57,7 +57,7 @@ def test_pass_says_that_the_injected_bug_was_not_exposed(capsys):
 
 @pytest.mark.parametrize("bug", bug_settings())
 def test_suggested_command_exposes_the_bug(bug, tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr("cluster.sweep.seeds.sweep", partial(sweep, shrink_runs=0))
+    monkeypatch.setattr("cluster.sim.sweep.seeds.sweep", partial(sweep, shrink_runs=0))
     producer, _, command = format_exposing_command(bug).rpartition(" | ")
     script = tmp_path / "script.txt"
     script.write_bytes(subprocess.run(["sh", "-c", producer], capture_output=True, check=True).stdout)

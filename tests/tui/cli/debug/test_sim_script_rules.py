@@ -8,10 +8,10 @@ from msgspec.structs import replace
 
 from cluster.commands.script import parse_script_lines
 from cluster.core.types import SECOND
-from cluster.external.sim.plan import build_plan
+from cluster.scripts.schedule import default_run_length_us
 from cluster.sim.run import run as run_setup
 from cluster.sim.setup import Setup
-from cluster.telemetry.script.schedule import default_run_length_us
+from cluster.systems.sim.plan import build_plan
 from cluster.telemetry.specs import UserNodeOptions
 from tests.e2e.test_script_table import ECHO, FORGETFUL_ECHO, SERVERS
 from tests.programs import needs

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from cluster.sweep import seeds as sweep
-from cluster.telemetry.script import expectation
+from cluster.scripts import expectation
+from cluster.sim.sweep import seeds as sweep
 from tests import known_commands
 from tests.known_scripts import CONDITIONS, KNOWN_SCRIPTS, NODES, KnownScript, sample
 from tests.marks import slow_except
@@ -117,7 +117,7 @@ def test_failing_seed_reports_its_conditions_and_passes_with_calm(sim):
 
 def test_truncated_lists_keep_their_totals(sim, monkeypatch):
     monkeypatch.setattr(sweep, "FAILURES_MAX", 2)
-    monkeypatch.setattr("cluster.sweep.report.REJECTED_LINES_MAX", 1)
+    monkeypatch.setattr("cluster.sim.sweep.report.REJECTED_LINES_MAX", 1)
     script = "at 0 expect no leader for 1s\nat 1 every 1s for 3s restart n1"
     _, report = sim(script, "--calm", seeds="0..2")
     assert (len(report["violations"]), len(report["refused"])) == (2, 1)

@@ -18,11 +18,11 @@ import psutil
 import pytest
 
 import faultline
-from cluster.external.sim.driver import run_program
-from cluster.external.sim.repros import dependencies
-from cluster.external.sim.search import determinism
-from tests.cluster.supervisor.labs import ProcessWatcher, read_descendants
-from tests.cluster.sweep.test_dask_engine import farm
+from cluster.systems.sim.driver import run_program
+from cluster.systems.sim.repros import dependencies
+from cluster.systems.sim.search import determinism
+from tests.cluster.lab.supervisor.labs import ProcessWatcher, read_descendants
+from tests.cluster.sim.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import environment
 from tests.programs import needs
 from tui.cli import run

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from cluster.session.recording_format import CURRENT_HEADER
+from cluster.lab.session.recording_format import CURRENT_HEADER
 from tui.cli import run
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.backends.probe import ProbeResult
+from scenarios.backends.probe import ProbeResult
 from scenarios.catalog import Incident, load_incident
 from scenarios.records.outcome import Outcome
 from scenarios.run.runner import RunOptions

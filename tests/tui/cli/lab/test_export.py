@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from cluster.faults.plan import FaultPlan, LinkFault
-from cluster.session.journal import Journal
+from cluster.lab.session.journal import Journal
 from cluster.telemetry.events import Event, FaultPlanChanged, LabClosed
 from tests.cluster.telemetry.sample_events import opened, state
 from tui.cli import run

@@ -7,9 +7,9 @@ from typing import cast
 
 import pytest
 
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
 from cluster.telemetry.events import CommandDone, LabClosed
-from cluster.telemetry.roster import build_roster
+from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
 from tests.tui.fake_session import FakeSession
@@ -131,7 +131,7 @@ async def test_exit_code_is_the_checkers_verdict() -> None:
 
 
 async def test_lost_connection_is_an_environment_failure(capsys: pytest.CaptureFixture[str]) -> None:
-    from cluster.session.live import LostSupervisor
+    from cluster.lab.session.live import LostSupervisor
 
     seat, session = seated()
     session.end(LostSupervisor("the supervisor is gone"))

@@ -11,7 +11,7 @@ from cluster.commands.script import SCRIPT_LINES_MAX, parse_script_lines
 from cluster.commands.verbs import VERBS
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from cluster.session.journal import check_recording_path
+from cluster.lab.session.journal import check_recording_path
 from cluster.text.input_limits import SCRIPT_BYTES_MAX
 from tui.cli import run
 from tui.cli.exits import GOOD, USAGE

@@ -10,8 +10,8 @@ import pytest
 from cluster.core.kv.ops import Put, encode_command
 from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
-from cluster.node.segments import SegmentedLog
-from cluster.supervisor.data_dir import apply_stored_membership
+from cluster.lab.node.segments import SegmentedLog
+from cluster.lab.supervisor.data_dir import apply_stored_membership
 from cluster.telemetry.specs import LabSpec
 from tui.cli import run
 

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.sim.repro import build_repro, encode_repro
+from cluster.sim.repros.repro import build_repro, encode_repro
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from tui.cli import run as run_command

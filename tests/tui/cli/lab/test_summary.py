@@ -5,12 +5,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.commands.script import parse_script_lines
+from cluster.reports.report import LabReport, Reporter
+from cluster.scripts.results import LineResult
 from cluster.telemetry import events as e
-from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.service_report import ServiceReport
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.report import LabReport, Reporter
-from cluster.telemetry.script.results import LineResult
-from cluster.telemetry.service_report import ServiceReport
 from cluster.telemetry.verdict import RunVerdict, Verdict
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops, ready, role, state, up

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.external.sim.driver import run_program
-from cluster.external.sim.plan import choose_setup
-from tests.cluster.external.sim.servers.rig import open_sweep, python_table
+from cluster.systems.sim.driver import run_program
+from cluster.systems.sim.plan import choose_setup
+from tests.cluster.systems.sim.servers.rig import open_sweep, python_table
 from tests.programs import needs
 from tui.cli import run
 

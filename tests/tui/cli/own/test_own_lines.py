@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.script import parse_script_lines
 from cluster.core.types import SECOND
-from cluster.session.live import LiveSession
+from cluster.lab.session.live import LiveSession
+from cluster.scripts.results import ScriptTracker
 from cluster.telemetry import events as e
-from cluster.telemetry import traffic
+from cluster.telemetry.event_types import traffic
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import EMPTY
 from tests.tui import sample_views
 from tests.tui.fake_session import FakeSession

@@ -7,11 +7,11 @@ import shlex
 import pytest
 
 from cluster.core.types import SECOND
+from cluster.reports.report import Reporter
+from cluster.reports.user_node_report import UserNodeReport, derive_user_node_verdict
+from cluster.scripts.results import ScriptTracker
 from cluster.telemetry import events as e
-from cluster.telemetry import traffic
-from cluster.telemetry.report import Reporter
-from cluster.telemetry.script.results import ScriptTracker
-from cluster.telemetry.user_node_report import UserNodeReport, derive_user_node_verdict
+from cluster.telemetry.event_types import traffic
 from cluster.telemetry.view import EMPTY
 from tests.tui.cli.own.test_own import started  # noqa: F401 - fixture
 from tests.tui.modes.own.sample_servers import sample_servers, split_brain
@@ -94,7 +94,7 @@ def test_error_is_one_line_that_names_the_cause(runs, capsys, line, code, cause)
 
 
 def test_several_running_servers_share_a_lab(runs, monkeypatch):
-    monkeypatch.setattr("cluster.external.server_spec.is_free", lambda _port: True)
+    monkeypatch.setattr("cluster.systems.server_spec.is_free", lambda _port: True)
     line = "db=127.0.0.1:7 Cache=redis://127.0.0.1:8 --proxy-port CACHE=9 --allow-other-users --headless"
     assert run(["own", *line.split()]) == 0
     file = runs[0][0].user_nodes.servers

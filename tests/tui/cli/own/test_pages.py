@@ -12,13 +12,13 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.policy import Policy
+from cluster.lab.supervisor.opened_event import build_opened_event
 from cluster.server_file.model import Client, Server, ServerFile
 from cluster.server_file.passwords import mask_credentials, mask_source_code
-from cluster.supervisor.opened_event import build_opened_event
+from cluster.telemetry.event_types.reported_state import StateFact, StateViolated
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES, PHASE_RUNNING, PhaseChanged, StderrLine, StderrLogged
 from cluster.telemetry.events import CheckStatusChanged, FreezeChanged
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.reported_state import StateFact, StateViolated
-from cluster.telemetry.traffic import KIND_USER_NODES, PHASE_RUNNING, PhaseChanged, StderrLine, StderrLogged
+from cluster.telemetry.history.history_line import HistoryLine
 from tests.e2e.cli_process import environment
 from tests.programs import needs
 from tui.browser.run_page.page import Page

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from cluster.session.idle import IdleSession
+from cluster.lab.session.idle import IdleSession
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
 from tests.tui.builders import ui_state

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS
-from cluster.sim.debugger import Debugger
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
-from tests.cluster.causes.test_servers import LOGS, open_run
+from tests.cluster.debugger.test_servers import LOGS, open_run
 from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.debug_runs import new_debug_run
 from tui.modes.debugger.mode import DebuggerMode
@@ -23,7 +23,7 @@ from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.screen import DebuggerScreen
 from tui.modes.debugger.view import DebugView
 from tui.shell.action import Action
-from tui.shell.keyboard import Keyboard
+from tui.shell.input.keyboard import Keyboard
 from tui.shell.store import Store
 
 pytestmark = pytest.mark.exhaustive

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from cluster.causes.diagram_rows import is_violation_row
-from cluster.sim.debugger import Debugger
-from cluster.sim.script_parsing import compile_script
+from cluster.debugger.diagrams.diagram_rows import is_violation_row
+from cluster.sim.debugging.debugger import Debugger
+from cluster.sim.scripting.script_parsing import compile_script
 from cluster.sim.setup import Setup
 from tests.tui.builders import ui_state
 from tui.cli import run

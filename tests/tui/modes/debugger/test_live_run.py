@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Sequence
 from types import SimpleNamespace
 
-from cluster.causes.debugger import CommandResult
-from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.debugger.built_in.recorded_run import RecordedRun
+from cluster.debugger.debugger import CommandResult
 from tests.cluster.telemetry.sample_events import opened
 from tui.modes.debugger.live_run import LiveDebugRun
 

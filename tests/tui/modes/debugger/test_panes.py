@@ -11,16 +11,16 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from cluster.causes.diagram_rows import EXTERNAL_EVENT
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
-from cluster.sim.debugger import Debugger
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT
+from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import ExternalEvent
-from tests.cluster.causes.runs import PARTITIONED
-from tests.cluster.sim.test_debugger import FAILING
+from cluster.telemetry.tracing.turns import ExternalEvent
+from tests.cluster.debugger.runs import PARTITIONED
+from tests.cluster.sim.debugging.test_debugger import FAILING
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.debug_runs import finished_debug_run, new_debug_run
 from tests.tui.row_text import lines

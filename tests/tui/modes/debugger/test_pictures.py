@@ -6,11 +6,11 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
-from cluster.session.idle import IdleSession
+from cluster.debugger.traces.turn_queries import reports_of
+from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
-from tests.cluster.causes.test_step_views import SETUP
+from tests.cluster.debugger.built_in.test_step_views import SETUP
 from tests.tui.builders import MODES, ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.running_app import painted, text_of, visible

@@ -7,13 +7,13 @@ import re
 import pytest
 from textual.pilot import Pilot
 
-from cluster.causes.debug_commands import DropFault
 from cluster.core.errors import UsageError
-from cluster.session.idle import IdleSession
+from cluster.debugger.debug_commands import DropFault
+from cluster.lab.session.idle import IdleSession
 from cluster.sim.questions.question import build_question
 from cluster.sim.questions.reruns import answer_question
 from cluster.telemetry.view import EMPTY
-from tests.cluster.sim.test_questions import PAUSE, open_script
+from tests.cluster.sim.questions.test_questions import PAUSE, open_script
 from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp

@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.causes.debugger import ReadOnlyDebugger
-from cluster.causes.own.application.wording import build_response_arrow
-from cluster.causes.own.failure_story.model import FailureStory, StoryLine
+from cluster.debugger.debugger import ReadOnlyDebugger
+from cluster.debugger.systems.requests.wording import build_response_arrow
+from cluster.failure_story.model import FailureStory, StoryLine
 from cluster.telemetry.view import ClusterView
-from tests.cluster.causes.own.application_runs import NAMES, RECORDING, build_run, request
+from tests.cluster.debugger.systems.requests.application_runs import NAMES, RECORDING, build_run, request
 from tests.tui.modes.debugger.test_story import open_debugger, press, selected_row  # noqa: F401 - a fixture
 from tests.tui.running_app import painted, text_of, visible
 from tui.browser.run_page.picture import draw_story

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from cluster.causes.diagram_rows import EXTERNAL_EVENT
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT
 from tests.tui.modes.debugger.test_controller import Driver, leader_of
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.narrator import explain_row

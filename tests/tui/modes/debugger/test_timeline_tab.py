@@ -11,19 +11,19 @@ import pytest
 from msgspec.structs import replace
 from textual.pilot import Pilot
 
-from cluster.causes.detector.claims import PhiReading
 from cluster.core.policy import Policy
 from cluster.core.raft.ready import Tick
 from cluster.core.replica import Replica
 from cluster.core.types import SECOND
-from cluster.session.playback import Playback, Recording
+from cluster.debugger.detector.claims import PhiReading
+from cluster.lab.session.playback import Playback, Recording
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import SupervisorTick
-from cluster.telemetry.field_changes import read_fields
-from cluster.telemetry.gossip_trace import GossipTracer
-from cluster.telemetry.input_kinds import TRACE_STARTED
-from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
-from cluster.telemetry.turns import FIELDS
+from cluster.telemetry.tracing.field_changes import read_fields
+from cluster.telemetry.tracing.gossip_trace import GossipTracer
+from cluster.telemetry.tracing.input_kinds import TRACE_STARTED
+from cluster.telemetry.tracing.turn_reports import capture_turn, encode_turn_reports
+from cluster.telemetry.tracing.turns import FIELDS
 from tests.cluster.telemetry.sample_events import fault
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession

@@ -10,26 +10,26 @@ from itertools import groupby
 import pytest
 from msgspec.structs import replace
 
-from cluster.causes.claims import FaultStarted, InvariantViolated, Outage, TraceIncomplete
-from cluster.causes.detector.claims import PhiReading, SuspectedBy, SuspicionEnded, SuspicionStarted
-from cluster.causes.gossip.claims import RumourCoverage
-from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.types import MS, SECOND
-from cluster.session import rolling_trace
-from cluster.session.trace_reader import TraceReader
-from cluster.sim.branch import Branch
+from cluster.debugger.answers.claims import FaultStarted, InvariantViolated, Outage, TraceIncomplete
+from cluster.debugger.detector.claims import PhiReading, SuspectedBy, SuspicionEnded, SuspicionStarted
+from cluster.debugger.gossip.claims import RumourCoverage
+from cluster.debugger.traces.turn_queries import reports_of
+from cluster.lab.session import rolling_trace
+from cluster.lab.session.trace_reader import TraceReader
+from cluster.sim.debugging.branch import Branch
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.events import CheckStatusChanged, FreezeChanged, RumourLearned, SupervisorTick
 from cluster.telemetry.fold import fold
-from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
-from cluster.telemetry.replica_events import to_telemetry_event
-from cluster.telemetry.rumours import STARTUP_RUMOUR
-from cluster.telemetry.turn_reports import encode_turn_reports
+from cluster.telemetry.node_reports.replica_events import to_telemetry_event
+from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
+from cluster.telemetry.tracing.gossip_trace import DetectorUpdate, GossipUpdate
+from cluster.telemetry.tracing.turn_reports import encode_turn_reports
 from cluster.telemetry.view import EMPTY
-from tests.cluster.causes.live_reports import START_US, events, loss_report, note_of
-from tests.cluster.causes.runs import election_wins, traced_run
+from tests.cluster.debugger.live_reports import START_US, events, loss_report, note_of
+from tests.cluster.debugger.runs import election_wins, traced_run
 from tests.marks import slow_except
 from tests.tui.modes.debugger.test_timeline_tab import TracedSession, until
 from tests.tui.running_app import dashboard, painted, text_of, toasts

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.session.idle import IdleSession
+from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.catalog import load_incident
 from scenarios.spec.questions import build_questions, letter_of

@@ -24,7 +24,7 @@ from tui.modes.demo.watchdog import LIVE_RUN_MAX_S, START_TIMEOUT_S
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import IncidentView
-from tui.shell.keyboard import Keyboard
+from tui.shell.input.keyboard import Keyboard
 from tui.shell.store import Store
 
 STOPS = ("stale-lock-holder", "election-storm")

@@ -22,7 +22,7 @@ from tests.tui.modes.demo.shipped_runs import moments_of, shipped_run, views_of
 from tests.tui.modes.demo.test_playlist import BARS_HEIGHT, each_variant, read, render
 from tests.tui.row_text import lines
 from tui.modes.demo.panes import stage
-from tui.modes.incidents.panes.picture import render_comparison, render_picture
+from tui.modes.incidents.panes.drawings.picture import render_comparison, render_picture
 
 pytestmark = pytest.mark.exhaustive
 

@@ -12,7 +12,7 @@ from tests.tui.modes.demo.shipped_runs import SLUGS, moments_of, shipped_run
 from tui.cli import run
 from tui.cli.exits import GOOD
 from tui.modes.demo.recordings import FOLDER
-from tui.modes.incidents.panes.impact import measure_impact
+from tui.modes.incidents.panes.wording.impact import measure_impact
 from tui.modes.incidents.state import EXPECTED_VERDICTS, VARIANTS
 
 pytestmark = pytest.mark.exhaustive

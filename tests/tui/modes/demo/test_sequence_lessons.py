@@ -12,7 +12,7 @@ from tests.tui.modes.demo.shipped_runs import views_of
 from tests.tui.row_text import lines
 from tui.modes.demo.panes import stage
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.panes.picture import prepare_scene
+from tui.modes.incidents.panes.drawings.picture import prepare_scene
 from tui.modes.incidents.state import BROKEN, FIXED, VARIANTS
 
 pytestmark = pytest.mark.exhaustive

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.session.idle import IdleSession
+from cluster.lab.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.engine.plan import plan_incident_drill

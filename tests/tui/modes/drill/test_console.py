@@ -12,8 +12,8 @@ from cluster.telemetry.fold import fold_all
 from scenarios.catalog import load_specs
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.lab.spec import describe_cluster
-from scenarios.drill.servers.application import Load, Request
 from scenarios.drill.servers.observer import ServerObserver
+from scenarios.drill.servers.orders.application import Load, Request
 from scenarios.drill.trainee.log_groups import group_lines
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change, ObservedProcess
 from scenarios.drill.trainee.routes import RouteState

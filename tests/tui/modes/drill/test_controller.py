@@ -42,8 +42,8 @@ from tui.modes.drill.state import (
 )
 from tui.modes.drill.view import DrillView
 from tui.shell import reducer as r
-from tui.shell.footer import key_rows
-from tui.shell.keyboard import Keyboard
+from tui.shell.input.keyboard import Keyboard
+from tui.shell.painting.footer import key_rows
 from tui.shell.store import Store
 from tui.state import UiState
 

@@ -28,9 +28,9 @@ from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.screens.live import LiveScreen
 from tui.shell.action import Action
-from tui.shell.footer import prompt_rows
-from tui.shell.keyboard import Keyboard
-from tui.shell.painter import Pane
+from tui.shell.input.keyboard import Keyboard
+from tui.shell.painting.footer import prompt_rows
+from tui.shell.painting.painter import Pane
 from tui.shell.store import Store
 from tui.state import Prompt, StatusText, UiState
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.telemetry.fold import fold
-from cluster.telemetry.quorum import (
+from cluster.telemetry.queries.quorum import (
     blocked_links,
     current_leader,
     has_quorum_contact,

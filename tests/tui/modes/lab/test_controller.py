@@ -14,7 +14,7 @@ from tui.modes.lab.controller import DEBUGGER_QUERY_HINT
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.state import LabState
 from tui.shell.action import DEFAULT_PAUSE_S, Action
-from tui.shell.keyboard import Keyboard
+from tui.shell.input.keyboard import Keyboard
 from tui.shell.reducer import StateChanged
 from tui.shell.store import Store
 

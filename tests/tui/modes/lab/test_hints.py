@@ -14,8 +14,8 @@ from cluster.clock.monotonic import now_us
 from cluster.core.raft.membership import Membership
 from cluster.core.types import MS
 from cluster.telemetry import events as e
-from cluster.telemetry.command_outcome import CommandOutcome
-from tests.cluster.supervisor.fakes import fake_lab
+from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from tests.cluster.lab.supervisor.fakes import fake_lab
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES
 from tests.tui.modes.lab.test_controller import Bench
@@ -24,7 +24,7 @@ from tests.tui.sample_raft_gossip import state
 from tui.modes.lab.panes import narrator, plain_text
 from tui.modes.lab.panes.detector import description
 from tui.modes.lab.panes.status import status_rows
-from tui.shell.footer import key_rows
+from tui.shell.painting.footer import key_rows
 
 pytestmark = pytest.mark.exhaustive
 

@@ -2,11 +2,11 @@
 
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.core.types import MS
-from cluster.supervisor.built_in_checkers import BuiltInCheckers
+from cluster.lab.supervisor.built_in_checkers import BuiltInCheckers
 from cluster.telemetry import events as e
 from cluster.telemetry.control import HistoryBatch
-from cluster.telemetry.histories import first_process_number
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.histories import first_process_number
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.impact.model import Level
 from tests.cluster.telemetry.run_story.test_builder import elect, fault, lab, read, suspect
 from tests.tui.row_text import joined_text

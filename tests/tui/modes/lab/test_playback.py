@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.core.types import SECOND
 from cluster.telemetry.events import SupervisorTick
-from cluster.telemetry.outline import SearchMatches
+from cluster.telemetry.replay.outline import SearchMatches
 from tests.tui.builders import MODES
 from tests.tui.fake_session import FakePlayback
 from tests.tui.modes.lab.test_controller import Bench

@@ -9,7 +9,7 @@ import pytest
 from cluster.commands import parse
 from cluster.core.errors import UsageError
 from cluster.core.types import sorted_by_number
-from cluster.telemetry.roster import build_roster
+from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_views as sample
 from tests.tui.modes.lab.test_controller import Bench

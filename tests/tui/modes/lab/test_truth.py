@@ -13,12 +13,12 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import Role
-from cluster.sim.run_checker import ViolationFound
+from cluster.sim.checking.run_checker import ViolationFound
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
 from cluster.telemetry.fold import fold
-from cluster.telemetry.history_line import HistoryLine
-from cluster.telemetry.quorum import current_leader
+from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.queries.quorum import current_leader
 from cluster.telemetry.view import EMPTY
 from tests.tui.row_text import lines
 from tui.modes.lab.panes import narrator, summary_bar, why

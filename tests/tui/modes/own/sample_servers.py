@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
-from cluster.telemetry.servers import FOLLOWER, LEADER, UNRESPONSIVE, ServerInfo, ServerPort
-from cluster.telemetry.traffic import LinkTraffic, NodeTraffic, TrafficCounted
-from tests.cluster.causes.own.sample_lab import SampleLab
+from cluster.telemetry.event_types.servers import FOLLOWER, LEADER, UNRESPONSIVE, ServerInfo, ServerPort
+from cluster.telemetry.event_types.traffic import LinkTraffic, NodeTraffic, TrafficCounted
+from tests.cluster.debugger.systems.sample_lab import SampleLab
 
 
 def sample_servers(count=3, group="etcd"):

@@ -6,9 +6,9 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
-from cluster.telemetry.reported_state import ReportedLog, StateFact, StateViolated
-from cluster.telemetry.traffic import MESSAGE_DROPPED, TrafficCounted
-from tests.cluster.causes.own.sample_lab import NODES, SampleLab
+from cluster.telemetry.event_types.reported_state import ReportedLog, StateFact, StateViolated
+from cluster.telemetry.event_types.traffic import MESSAGE_DROPPED, TrafficCounted
+from tests.cluster.debugger.systems.sample_lab import NODES, SampleLab
 
 
 def log_of(*terms):

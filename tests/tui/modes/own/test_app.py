@@ -10,9 +10,9 @@ import pytest
 from cluster.commands import parse
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.telemetry import events as e
-from cluster.telemetry import traffic
-from cluster.telemetry.traffic import MESSAGE_DELIVERED, MESSAGE_HELD
-from tests.cluster.causes.own.sample_lab import SampleLab, lost_broadcast, minority_write
+from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.traffic import MESSAGE_DELIVERED, MESSAGE_HELD
+from tests.cluster.debugger.systems.sample_lab import SampleLab, lost_broadcast, minority_write
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
 from tui.app import FaultlineApp
@@ -20,7 +20,7 @@ from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
 from tui.modes.own.timeline.commands import with_message_id
 from tui.modes.registry import load_user_node_modes
-from tui.shell.help_entries import help_entries
+from tui.shell.help.help_entries import help_entries
 from tui.state import UiState
 
 pytestmark = pytest.mark.exhaustive

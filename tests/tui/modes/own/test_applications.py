@@ -6,14 +6,14 @@ import re
 
 from msgspec.structs import replace
 
+from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
 from cluster.telemetry.fold import fold
-from cluster.telemetry.traffic import RequestRecord, RequestsLogged
 from tests.tui.modes.own.sample_servers import sample_servers
 from tests.tui.modes.own.test_servers import UI
 from tests.tui.row_text import lines
 from tui.modes.own.panes import requests
 from tui.modes.registry import load_modes_for
-from tui.shell.help_entries import help_entries
+from tui.shell.help.help_entries import help_entries
 
 
 def sample_application():

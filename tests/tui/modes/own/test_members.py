@@ -8,11 +8,11 @@ from msgspec.structs import replace
 from cluster.commands import parse
 from cluster.core.types import SECOND
 from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.reports.report import Reporter
+from cluster.reports.user_node_report import UserNodeReport
+from cluster.scripts.expectation import ExpectationCheck
 from cluster.telemetry import events as e
-from cluster.telemetry.report import Reporter
-from cluster.telemetry.roster import build_roster
-from cluster.telemetry.script.expectation import ExpectationCheck
-from cluster.telemetry.user_node_report import UserNodeReport
+from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.verdict import RunVerdict, Verdict
 from tests.tui.modes.own.sample_servers import isolated_leader, probed_servers, report_opinions, sample_servers
 from tests.tui.modes.own.test_servers import UI, dashboard

@@ -3,8 +3,8 @@
 import pytest
 
 from cluster.core.types import SECOND
+from cluster.telemetry.event_types.traffic import NodeTraffic, TrafficCounted
 from cluster.telemetry.events import SupervisorTick
-from cluster.telemetry.traffic import NodeTraffic, TrafficCounted
 from tests.tui.modes.own.sample_servers import sample_servers
 from tests.tui.row_text import joined_text
 from tui.modes.own.panes import pulse

@@ -10,14 +10,14 @@ from msgspec.structs import replace
 
 from cluster.commands import parse
 from cluster.faults.plan import FaultPlan, LinkFault
-from cluster.telemetry.chapters import build_outline
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.servers import LEADER, ServerInfo, ServerPort
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, NodeTraffic, RunChecked, TrafficCounted
 from cluster.telemetry.events import ProcessChanged, RoleReported
-from cluster.telemetry.outline import Chapter, Outline, PlaybackProgress
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.servers import LEADER, ServerInfo, ServerPort
-from cluster.telemetry.traffic import ALL_CLIENTS, NodeTraffic, RunChecked, TrafficCounted
+from cluster.telemetry.replay.chapters import build_outline
+from cluster.telemetry.replay.outline import Chapter, Outline, PlaybackProgress
 from cluster.telemetry.view import EMPTY
-from tests.cluster.causes.own.sample_lab import SampleLab
+from tests.cluster.debugger.systems.sample_lab import SampleLab
 from tests.tui.fake_session import FakeSession
 from tests.tui.modes.own.sample_servers import link, sample_servers, split_brain
 from tests.tui.modes.own.test_app import User
@@ -35,7 +35,7 @@ from tui.modes.own.server_names import with_server_names, with_server_names_in_c
 from tui.modes.reenactment.mode import UnavailableReenactmentMode
 from tui.modes.registry import load_modes_for
 from tui.shell.controller import Click
-from tui.shell.help_entries import help_entries
+from tui.shell.help.help_entries import help_entries
 from tui.state import UiState
 from tui.widgets.drawing.spans import width_of
 

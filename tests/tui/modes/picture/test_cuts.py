@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from cluster.causes.picture.clip import Clip
-from cluster.causes.picture.frames import Film
-from cluster.talks.simulated import SimulatedPerformance
-from cluster.talks.talk import Step, Talk
+from cluster.debugger.picture.clip import Clip
+from cluster.debugger.picture.frames import Film
+from scenarios.talks.simulated import SimulatedPerformance
+from scenarios.talks.talk import Step, Talk
 from tui.modes.picture.panes import summary
 from tui.modes.picture.panes.picture import render_frame
 from tui.modes.picture.panes.traffic import list_links

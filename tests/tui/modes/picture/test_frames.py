@@ -11,18 +11,18 @@ import pytest
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from cluster.causes.picture import node_states
-from cluster.causes.picture.clip import Clip, Footage
-from cluster.causes.picture.episodes import clip_episode, clip_rumour, find_newest_rumour
-from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Focus, Weight
-from cluster.causes.picture.frames import Film
-from cluster.causes.trace import RunTrace
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft import messages as raft
 from cluster.core.types import MS
+from cluster.debugger.picture import node_states
+from cluster.debugger.picture.clip import Clip, Footage
+from cluster.debugger.picture.episodes import clip_episode, clip_rumour, find_newest_rumour
+from cluster.debugger.picture.focus import RAFT, RUMOUR, SUSPICION, Focus, Weight
+from cluster.debugger.picture.frames import Film
+from cluster.debugger.traces.trace import RunTrace
 from cluster.sim.setup import Setup
-from tests.cluster.causes.ground_truth import GroundTruth
-from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
+from tests.cluster.debugger.ground_truth import GroundTruth
+from tests.cluster.debugger.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.examples import given_examples
 from tui.modes.picture.panes.nodes import describe_node
 from tui.modes.picture.panes.picture import Drawing, Staging, render_frame

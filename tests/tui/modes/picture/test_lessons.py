@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster.causes.picture.emphasis import read_emphasis
-from tests.cluster.talks.test_raft_safety import BROKEN, draw_end, parts
+from cluster.debugger.picture.emphasis import read_emphasis
+from tests.scenarios.talks.test_raft_safety import BROKEN, draw_end, parts
 from tests.tui.modes.picture.test_frames import read_box, read_log
 
 pytestmark = pytest.mark.exhaustive

@@ -13,13 +13,13 @@ import pytest
 from msgspec.structs import replace
 
 import cluster
-from cluster.causes.debug_commands import parse_command
-from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.core.types import MS, SECOND
-from cluster.session.journal import Journal
-from cluster.session.playback import Playback
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.debug_commands import parse_command
+from cluster.lab.session.journal import Journal
+from cluster.lab.session.playback import Playback
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 from cluster.telemetry.events import FaultBegan, FaultEnded, RoleReported, SupervisorTick
-from cluster.telemetry.traffic import KIND_USER_NODES
 from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger import lab_keys

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from cluster.talks.loading import load_talk
-from cluster.talks.recorded import find_fallback
+from scenarios.talks.loading import load_talk
+from scenarios.talks.recorded import find_fallback
 from tests.released.samples import FIFTH, unpacked
 from tui.modes.picture.view import PictureView
 from tui.modes.registry import load_modes
@@ -12,7 +12,7 @@ from tui.modes.talk.controller import Presentation
 from tui.modes.talk.mode import TalkMode
 from tui.modes.talk.panes import stage
 from tui.modes.talk.view import TalkView
-from tui.shell.footer import key_rows
+from tui.shell.painting.footer import key_rows
 from tui.state import UiState
 
 

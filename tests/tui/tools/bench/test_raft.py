@@ -6,7 +6,7 @@ import struct
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from tests.cluster.node.lab import poll_until
+from tests.cluster.lab.node.lab import poll_until
 from tests.tui.tools.bench import http2_server
 from tui.tools.bench.baselines import etcd
 from tui.tools.bench.baselines.faultline import Faultline

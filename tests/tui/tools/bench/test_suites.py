@@ -15,7 +15,7 @@ from tests.tui.running_app import painted
 from tui.app import FaultlineApp
 from tui.cli import run
 from tui.cli.setup.bench import list_benchmarks
-from tui.shell.copying import screen_text
+from tui.shell.input.copying import screen_text
 from tui.tools.bench.debugger_pilot import KEY_HELD_LABEL
 from tui.tools.bench.pilot import StartupTimes, count_sides, is_ready, selected_node, shows_paused_node
 from tui.tools.bench.report import Report

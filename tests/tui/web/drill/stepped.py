@@ -22,7 +22,7 @@ from tests.scenarios.drill.fakes import FakeSession
 from tests.tui.drill_views import seen
 from tui.modes.drill import run
 from tui.modes.drill.run import DrillOptions
-from tui.shell.theming import load_styles
+from tui.shell.painting.theming import load_styles
 from tui.web.drill.serving import serve_team_drill
 from tui.web.drill.shared import SharedDrill
 from tui.web.drill.site import DrillSite

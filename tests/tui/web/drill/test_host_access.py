@@ -10,8 +10,8 @@ from cluster.commands.verbs.user_node_tables import SERVER_VERBS_BY_SPELLING
 from cluster.core.errors import UsageError
 from scenarios.drill.engine import team
 from scenarios.drill.engine.team import NotPermitted, Team
-from scenarios.drill.servers.definition import build_spec, load_server_drill
 from scenarios.drill.servers.driver import ServerDriver
+from scenarios.drill.servers.loading.definition import build_spec, load_server_drill
 from scenarios.drill.trainee.actions import DrillAction
 from scenarios.drill.trainee.observations import BatchObservation, ObservedProcess
 from tests.programs import needs

@@ -22,7 +22,7 @@ from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDr
 from tui.modes.drill.state import DrillState
 from tui.modes.registry import load_modes
 from tui.shell.action import Action
-from tui.shell.prompts import SHELL_COMMANDS
+from tui.shell.input.prompts import SHELL_COMMANDS
 from tui.terminal.key_names import key_name
 from tui.web.drill import keys, permissions
 from tui.web.drill.console import BrowserConsole

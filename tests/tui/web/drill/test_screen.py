@@ -10,7 +10,7 @@ from tests.tui.web.drill.consoles import open_console, press, text_of
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SteppedDrill
 from tui.modes.drill.screens import DebriefScreen
 from tui.modes.drill.state import LOG_PANE, METRICS_PANE
-from tui.shell.theming import load_styles
+from tui.shell.painting.theming import load_styles
 from tui.state import Row
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.view import TeamState

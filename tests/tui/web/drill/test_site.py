@@ -14,7 +14,7 @@ from scenarios.drill.report.history import load_all
 from tests.tui.web.client import Client, connect, download
 from tests.tui.web.drill.stepped import ANN, BOB, INSTRUCTOR, MEMBERS, SPEC, SteppedDrill, serve_stepped_drill
 from tui.modes.drill.handle import DrillHandle
-from tui.shell.line_editor import LINE_CHARS_MAX
+from tui.shell.input.line_editor import LINE_CHARS_MAX
 from tui.web.drill import site
 from tui.web.drill.console import BrowserConsole
 from tui.web.drill.handle import MemberHandle

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from cluster.causes.diagram_rows import FOLD, LOCAL_EVENT, ROW_SPAN_MAX_US, DiagramRow
+from cluster.debugger.diagrams.diagram_rows import FOLD, LOCAL_EVENT, ROW_SPAN_MAX_US, DiagramRow
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState

@@ -12,17 +12,17 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import InvariantViolated, Omitted
-from cluster.causes.conclusions import conclude
-from cluster.causes.debug_commands import command_name
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
-from cluster.causes.own.claims import EntryCited
-from cluster.causes.reasons import Reason, in_time_order, render_reasons
-from cluster.causes.trace import RunTrace
-from cluster.causes.why import direct_cause, explain_message, explain_turn, find_causing_turn
 from cluster.core.raft.ready import Persisted
-from cluster.telemetry.input_kinds import PRE_VOTE_RESPONSE, VOTE_RESPONSE
-from cluster.telemetry.turns import Turn
+from cluster.debugger.answers.claims import InvariantViolated, Omitted
+from cluster.debugger.answers.conclusions import conclude
+from cluster.debugger.answers.reasons import Reason, in_time_order, render_reasons
+from cluster.debugger.answers.why import direct_cause, explain_message, explain_turn, find_causing_turn
+from cluster.debugger.debug_commands import command_name
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
+from cluster.debugger.systems.claims import EntryCited
+from cluster.debugger.traces.trace import RunTrace
+from cluster.telemetry.tracing.input_kinds import PRE_VOTE_RESPONSE, VOTE_RESPONSE
+from cluster.telemetry.tracing.turns import Turn
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.causes.raft.log_replay import LogReplay
-from cluster.causes.rendering import format_violation
-from cluster.causes.violations import list_violations
 from cluster.core.types import NodeId
+from cluster.debugger.answers.rendering import format_violation
+from cluster.debugger.answers.violations import list_violations
+from cluster.debugger.raft.log_replay import LogReplay
 from tui.modes.debugger.panes import lifelines, selection
 from tui.modes.debugger.state import LOADING_NOTICE
 from tui.modes.debugger.view import Branch, DebugView

@@ -19,8 +19,9 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from cluster.causes.descriptions import describe_input
-from cluster.causes.diagram_rows import (
+from cluster.core.types import SECOND, NodeId
+from cluster.debugger.answers.descriptions import describe_input
+from cluster.debugger.diagrams.diagram_rows import (
     EXTERNAL_EVENT,
     FOLD,
     HELD,
@@ -30,11 +31,10 @@ from cluster.causes.diagram_rows import (
     DiagramRow,
     is_violation_row,
 )
-from cluster.causes.trace import RunTrace
-from cluster.core.types import SECOND, NodeId
+from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.observed import Noted
-from cluster.telemetry.turns import SentMessage, Turn
+from cluster.telemetry.tracing.observed import Noted
+from cluster.telemetry.tracing.turns import SentMessage, Turn
 from tui.modes.debugger.panes import branch_alignment, causality, labels, lifelines, selection, shown_nodes
 from tui.modes.debugger.panes.arrows import LineBuffer
 from tui.modes.debugger.panes.lifelines import ColumnLayout

@@ -10,16 +10,6 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 
-from cluster.causes.descriptions import describe_effects
-from cluster.causes.diagram_rows import DiagramRow, count_messages
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.own.rendering import find_leadership_change, format_field_change, list_log_phrases
-from cluster.causes.own.states import build_state_effects, find_state_change
-from cluster.causes.raft.summaries import build_raft_effects, carried_entry_range
-from cluster.causes.rendering import describe_effect_list, format_violation
-from cluster.causes.trace import RunTrace
-from cluster.causes.turn_queries import reports_of
-from cluster.causes.why import find_deciding_turn
 from cluster.commands import display_command
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.gossip.ready import RumourReceived
@@ -27,8 +17,18 @@ from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import RoleChanged
 from cluster.core.types import MS, NodeId, sorted_by_number
+from cluster.debugger.answers.descriptions import describe_effects
+from cluster.debugger.answers.rendering import describe_effect_list, format_violation
+from cluster.debugger.answers.why import find_deciding_turn
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.diagrams.diagram_rows import DiagramRow, count_messages
+from cluster.debugger.raft.summaries import build_raft_effects, carried_entry_range
+from cluster.debugger.systems.rendering import find_leadership_change, format_field_change, list_log_phrases
+from cluster.debugger.systems.states import build_state_effects, find_state_change
+from cluster.debugger.traces.trace import RunTrace
+from cluster.debugger.traces.turn_queries import reports_of
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
-from cluster.telemetry.input_kinds import (
+from cluster.telemetry.tracing.input_kinds import (
     APPEND,
     APPEND_RESPONSE,
     GOSSIP,
@@ -38,8 +38,8 @@ from cluster.telemetry.input_kinds import (
     REQUEST_VOTE,
     SNAPSHOT,
 )
-from cluster.telemetry.observed import ObservedMessage
-from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
+from cluster.telemetry.tracing.observed import ObservedMessage
+from cluster.telemetry.tracing.turns import ExternalEvent, SentMessage, Turn
 from cluster.text.event_phrases import format_election, format_predicate
 from cluster.text.phrases import format_count
 from tui.widgets.drawing.spans import count, duration, join_names

@@ -12,9 +12,9 @@ from itertools import pairwise
 
 import msgspec
 
-from cluster.causes.participants import is_node, participant_number
-from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId
+from cluster.debugger.traces.participants import is_node, participant_number
+from cluster.debugger.traces.trace import RunTrace
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.log_cells import term_style

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from cluster.causes import debug_commands
-from cluster.causes.patterns import Match, Pattern, find_matches
-from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
+from cluster.debugger import debug_commands
+from cluster.debugger.search.patterns import Match, Pattern, find_matches
+from cluster.debugger.traces.trace import RunTrace
 from tui.modes.debugger.view import Branch
 
 

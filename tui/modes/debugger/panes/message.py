@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.descriptions import (
+from cluster.core.raft.messages import RequestVoteResponse
+from cluster.core.types import MS
+from cluster.debugger.answers.descriptions import (
     describe_external_event,
     describe_input,
     describe_loss,
@@ -17,14 +19,12 @@ from cluster.causes.descriptions import (
     describe_sent_messages,
     format_seconds,
 )
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, count_messages
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.raft.descriptions import describe_match_changes
-from cluster.causes.trace import RunTrace, TracedMessage
-from cluster.core.raft.messages import RequestVoteResponse
-from cluster.core.types import MS
-from cluster.telemetry.input_kinds import DISK
-from cluster.telemetry.turns import FIELDS, FieldChange, Turn, Value
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, count_messages
+from cluster.debugger.raft.descriptions import describe_match_changes
+from cluster.debugger.traces.trace import RunTrace, TracedMessage
+from cluster.telemetry.tracing.input_kinds import DISK
+from cluster.telemetry.tracing.turns import FIELDS, FieldChange, Turn, Value
 from tui.modes.debugger.panes import causality, labels, question_state, selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState

@@ -10,20 +10,20 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
-from cluster.causes.descriptions import describe_effects, describe_input, describe_loss
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, LOSS, DiagramRow
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.raft.configurations import current_configuration
-from cluster.causes.raft.descriptions import describe_membership_change
-from cluster.causes.raft.rendering import format_entry_range
-from cluster.causes.raft.summaries import carried_entry_range
-from cluster.causes.trace import RunTrace
-from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import majority
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.input_kinds import (
+from cluster.debugger.answers.descriptions import describe_effects, describe_input, describe_loss
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, LOSS, DiagramRow
+from cluster.debugger.raft.configurations import current_configuration
+from cluster.debugger.raft.descriptions import describe_membership_change
+from cluster.debugger.raft.rendering import format_entry_range
+from cluster.debugger.raft.summaries import carried_entry_range
+from cluster.debugger.traces.trace import RunTrace
+from cluster.debugger.traces.turn_queries import reports_of
+from cluster.telemetry.tracing.input_kinds import (
     APPEND,
     APPEND_RESPONSE,
     GOSSIP,
@@ -34,7 +34,7 @@ from cluster.telemetry.input_kinds import (
     RESUMED,
     VOTE_RESPONSE,
 )
-from cluster.telemetry.turns import SentMessage
+from cluster.telemetry.tracing.turns import SentMessage
 from cluster.text.event_phrases import format_election
 from tui.modes.debugger.panes import fidelity, labels, selection
 from tui.modes.debugger.panes.diagram import find_late_votes

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from cluster.causes.claims import Claim, InputHandled
-from cluster.causes.detector.claims import PhiReading, SuspicionEnded
-from cluster.causes.detector.rendering import format_phi
-from cluster.causes.gossip.claims import RumourCoverage, RumourRelayed
-from cluster.causes.gossip.rendering import format_nodes
-from cluster.causes.raft.claims import RaftEffects, RoleChange
-from cluster.causes.raft.entry_claims import EntryCommitted, EntryNotCommitted
-from cluster.causes.reasons import Reason
+from cluster.debugger.answers.claims import Claim, InputHandled
+from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.detector.claims import PhiReading, SuspicionEnded
+from cluster.debugger.detector.rendering import format_phi
+from cluster.debugger.gossip.claims import RumourCoverage, RumourRelayed
+from cluster.debugger.gossip.rendering import format_nodes
+from cluster.debugger.raft.claims import RaftEffects, RoleChange
+from cluster.debugger.raft.entry_claims import EntryCommitted, EntryNotCommitted
 from cluster.text.durations import format_duration, format_precise_duration
 
 

@@ -16,11 +16,11 @@ from operator import attrgetter
 
 import msgspec
 
-from cluster.causes.descriptions import describe_effects
-from cluster.causes.diagram_rows import FOLD, ROW_SPAN_MAX_US, DiagramRow
-from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.core.types import Micros
-from cluster.telemetry.turns import Turn
+from cluster.debugger.answers.descriptions import describe_effects
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.diagrams.diagram_rows import FOLD, ROW_SPAN_MAX_US, DiagramRow
+from cluster.telemetry.tracing.turns import Turn
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.turn_queries import reports_of
 from cluster.core.detect.events import VerdictChanged
+from cluster.debugger.traces.turn_queries import reports_of
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.state import Picture, RunSource

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.causes.descriptions import format_seconds
-from cluster.causes.participants import is_node
+from cluster.debugger.answers.descriptions import format_seconds
+from cluster.debugger.traces.participants import is_node
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView

@@ -7,7 +7,7 @@ on one entry.
 
 from __future__ import annotations
 
-from cluster.causes.diagram_rows import FOLD, is_first_start, is_violation_row
+from cluster.debugger.diagrams.diagram_rows import FOLD, is_first_start, is_violation_row
 from tui.modes.debugger.panes import causality, selection, story
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState

@@ -8,10 +8,10 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from cluster.causes.debug_commands import DelayMessage, Drop, WhatIf, parse_command
-from cluster.causes.debugger import QUESTIONS_UNSUPPORTED_TEXT
 from cluster.core.errors import FaultlineError, UsageError
-from cluster.sim.debugger import Debugger, QuestionResult
+from cluster.debugger.debug_commands import DelayMessage, Drop, WhatIf, parse_command
+from cluster.debugger.debugger import QUESTIONS_UNSUPPORTED_TEXT
+from cluster.sim.debugging.debugger import Debugger, QuestionResult
 from cluster.sim.questions.menu import Menu, build_menu
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.questions.worker import QuestionWorker

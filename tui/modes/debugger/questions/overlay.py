@@ -11,7 +11,7 @@ from cluster.sim.questions.table import draw_table
 from tui.modes.debugger.questions.dialog import QuestionDialog
 from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
-from tui.shell.painter import Painter
+from tui.shell.painting.painter import Painter
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import draw_bar, fit, merge_spans, window_around, wrap_to_rows

@@ -13,7 +13,7 @@ from scenarios.watch.demo import current_caption
 from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.steps import describe_fixed_run_start, hide_runs_during_restart
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.panes.progress_text import Sentence, describe_progress
+from tui.modes.incidents.panes.wording.progress_text import Sentence, describe_progress
 from tui.modes.incidents.setting_values import describe_changes
 from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView

@@ -12,7 +12,7 @@ from tui.modes.demo.panes.agenda import render_agenda
 from tui.modes.demo.panes.steps import hide_runs_during_restart
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.details import IncidentDetails
-from tui.modes.incidents.panes.picture import render_comparison, render_picture
+from tui.modes.incidents.panes.drawings.picture import render_comparison, render_picture
 from tui.modes.incidents.setting_values import describe_changes
 from tui.modes.incidents.state import BROKEN, FIXED
 from tui.modes.incidents.view import IncidentView

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.queries.memoize import memoize_last
 from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.log_groups import LogGroup, merge_groups
 from tui.modes.drill.panes.rendering import LEVEL_STYLES, is_focused, selected_item_index

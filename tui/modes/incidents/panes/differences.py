@@ -27,7 +27,8 @@ from scenarios.watch.differences import Differences
 from scenarios.watch.ratings import Rating
 from scenarios.watch.run_pair import Change, RatedValue
 from tui.modes.incidents.details import IncidentDetails
-from tui.modes.incidents.panes import final_texts, scrolling
+from tui.modes.incidents.panes import scrolling
+from tui.modes.incidents.panes.drawings import final_texts
 from tui.modes.incidents.view import IncidentView
 from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows

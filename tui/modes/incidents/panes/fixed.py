@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.incidents.panes.run_panel import render_panel
+from tui.modes.incidents.panes.drawings.run_panel import render_panel
 from tui.modes.incidents.state import FIXED
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState

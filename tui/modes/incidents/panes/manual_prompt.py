@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from scenarios.spec.fault_types import FAULT_TYPES
 from scenarios.spec.faults import LINK_FAULTS
 from scenarios.watch.run_view import ObservedFault, PendingFault, RunView
-from tui.modes.incidents.panes.fault_targets import describe_role, describe_target
-from tui.modes.incidents.panes.fault_text import TERMINATING_FAULTS, describe_faults
+from tui.modes.incidents.panes.wording.fault_targets import describe_role, describe_target
+from tui.modes.incidents.panes.wording.fault_text import TERMINATING_FAULTS, describe_faults
 from tui.modes.incidents.setting_values import find_late_fix
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row

@@ -9,8 +9,8 @@ from __future__ import annotations
 from scenarios.records.outcome import variant_name
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes import manual_prompt
-from tui.modes.incidents.panes.progress_text import Sentence, describe_progress
-from tui.modes.incidents.panes.result_text import describe_finished_runs
+from tui.modes.incidents.panes.wording.progress_text import Sentence, describe_progress
+from tui.modes.incidents.panes.wording.result_text import describe_finished_runs
 from tui.modes.incidents.setting_values import displayed_values, editable_values
 from tui.modes.incidents.state import BROKEN, FIXED, IncidentState
 from tui.modes.incidents.view import IncidentView

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tui.modes.incidents.panes.picture import SIDE_BY_SIDE_WIDTH_MIN, render_comparison, render_picture
-from tui.modes.incidents.panes.run_panel import render_panel
+from tui.modes.incidents.panes.drawings.picture import SIDE_BY_SIDE_WIDTH_MIN, render_comparison, render_picture
+from tui.modes.incidents.panes.drawings.run_panel import render_panel
 from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, UiState

@@ -6,7 +6,7 @@ from scenarios.records.outcome import variant_name
 from tui.modes.incidents.panes.run_status import describe_proxy_ends
 from tui.modes.incidents.state import BROKEN, PICTURE_PANE, IncidentState
 from tui.modes.incidents.view import IncidentView
-from tui.shell.footer import LAST_COMMAND_LABEL
+from tui.shell.painting.footer import LAST_COMMAND_LABEL
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, width_of
 

@@ -10,8 +10,8 @@ from collections import Counter
 
 from scenarios.records.outcome import Outcome
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.fault_text import describe_faults, join_texts_that_fit
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, process_glyph
+from tui.modes.incidents.panes.wording.fault_text import describe_faults, join_texts_that_fit
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.setting_values import find_late_fix
 from tui.modes.incidents.state import BROKEN, PICTURE_PANE, VARIANTS, IncidentState

@@ -15,9 +15,9 @@ from __future__ import annotations
 
 from scenarios.watch.ratings import Rating, rate_cell
 from scenarios.watch.run_view import ObservedProcess, RunView
-from tui.modes.incidents.panes.fault_lanes import render_fault_lanes, render_window_lane
-from tui.modes.incidents.panes.process_lanes import render_process_lane
-from tui.modes.incidents.panes.time_axis import (
+from tui.modes.incidents.panes.lanes.fault_lanes import render_fault_lanes, render_window_lane
+from tui.modes.incidents.panes.lanes.process_lanes import render_process_lane
+from tui.modes.incidents.panes.lanes.time_axis import (
     LABEL_WIDTH,
     TimeAxis,
     axis_duration_ns,

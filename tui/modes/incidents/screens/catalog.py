@@ -8,7 +8,7 @@ from textual.containers import Horizontal
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
-from tui.shell.painter import Painter
+from tui.shell.painting.painter import Painter
 from tui.state import Row, UiState
 from tui.widgets.themes import ThemeStyles
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 
-from cluster.telemetry.outline import PlaybackProgress
+from cluster.telemetry.replay.outline import PlaybackProgress
 from tui.modes.incidents.panes.differences import preferred_height
 from tui.modes.incidents.panes.run_status import CHANGED_MARK, notable_settings
 from tui.modes.incidents.panes.settings import preferred_width
@@ -23,7 +23,7 @@ from tui.modes.incidents.panes.timeline import render_legend
 from tui.modes.incidents.state import BROKEN, FIXED, PICTURE_PANE, TIMELINE_PANE, VARIANTS
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of

@@ -9,7 +9,7 @@ from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import NodeState, PeerProgress
-from cluster.telemetry.overload import disk_wait_us
+from cluster.telemetry.reducers.overload import disk_wait_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import time_in_process_state_us
 from tui.widgets.drawing.spans import duration

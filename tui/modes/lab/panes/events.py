@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from cluster.telemetry.log_lines import display_tag
+from cluster.telemetry.reducers.log_lines import display_tag
 from cluster.telemetry.view import ClusterView
 from cluster.text.wrapping import wrap
 from tui.modes.lab.panes.log_groups import LineGroup

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.impact.builder import is_schedule
-from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.modes.lab.state import LabState
 from tui.state import UiState

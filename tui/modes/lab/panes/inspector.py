@@ -12,10 +12,8 @@ import re
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerStatus
-from cluster.telemetry.freeze import lab_age_us
-from cluster.telemetry.log_lines import LogLine, display_tag
-from cluster.telemetry.own_clock import mark_own_clock
-from cluster.telemetry.quorum import (
+from cluster.telemetry.queries.own_clock import mark_own_clock
+from cluster.telemetry.queries.quorum import (
     blocked_links,
     current_leader,
     has_quorum_contact,
@@ -23,6 +21,8 @@ from cluster.telemetry.quorum import (
     reachable_voters,
     voters_of,
 )
+from cluster.telemetry.reducers.freeze import lab_age_us
+from cluster.telemetry.reducers.log_lines import LogLine, display_tag
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem

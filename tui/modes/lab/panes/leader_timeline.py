@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from cluster.commands import display_command
 from cluster.core.types import Micros
-from cluster.telemetry.freeze import lab_age_us, lab_duration_us
-from cluster.telemetry.quorum import current_leader, is_running
+from cluster.telemetry.queries.quorum import current_leader, is_running
+from cluster.telemetry.reducers.freeze import lab_age_us, lab_duration_us
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
 from tui.state import Row, Span, UiState

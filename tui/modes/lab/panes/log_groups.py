@@ -19,7 +19,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.log_lines import KEY_EVENT_KINDS, KIND_FAILED, LogLine
+from cluster.telemetry.reducers.log_lines import KEY_EVENT_KINDS, KIND_FAILED, LogLine
 from tui.widgets.drawing.spans import duration
 
 # A group closes after this long without a similar line. GAP lines are exempt: a busy machine logs them all the time.

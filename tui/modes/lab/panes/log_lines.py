@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 
 from cluster.core.types import Micros
-from cluster.telemetry.log_lines import LogLine, display_tag
+from cluster.telemetry.reducers.log_lines import LogLine, display_tag
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.state import GroupId, LabState

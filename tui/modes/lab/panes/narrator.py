@@ -13,12 +13,11 @@ from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import SECOND, NodeId
-from cluster.telemetry import overload
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.violation_text import describe_check
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import (
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.quorum import (
     NO_LEADER,
     NO_QUORUM,
     NO_WRITES,
@@ -33,9 +32,10 @@ from cluster.telemetry.quorum import (
     running_voters,
     voters_of,
 )
-from cluster.telemetry.roster import current_members
+from cluster.telemetry.queries.roster import current_members
+from cluster.telemetry.reducers import overload
+from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.view import ClusterView, SuspicionCause
-from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes import hints

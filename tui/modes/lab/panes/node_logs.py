@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.freeze import lab_age_us
-from cluster.telemetry.log_entries import names_by_index
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.quorum import current_leader, is_running
-from cluster.telemetry.roster import current_members
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.quorum import current_leader, is_running
+from cluster.telemetry.queries.roster import current_members
+from cluster.telemetry.reducers.freeze import lab_age_us
+from cluster.telemetry.reducers.log_entries import names_by_index
 from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import faulty_links
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_link_problem, explain_stopped_process

@@ -13,12 +13,12 @@ from msgspec.structs import replace
 
 from cluster.commands import display_command
 from cluster.core.types import NodeId
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.log_lines import display_tag
-from cluster.telemetry.quorum import current_leader, voters_of
-from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.violation_text import describe_check
+from cluster.telemetry.queries.quorum import current_leader, voters_of
+from cluster.telemetry.reducers.log_lines import display_tag
+from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.view import ClusterView
-from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us, is_partitioned, side_letter
 from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes import why

@@ -9,8 +9,8 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.leader_terms import was_paused
+from cluster.telemetry.reducers.freeze import lab_duration_us
+from cluster.telemetry.reducers.leader_terms import was_paused
 from cluster.telemetry.view import ClusterView, LeaderTerm, ProcessChange
 from cluster.text.event_phrases import format_election
 from tui.widgets.drawing.spans import duration

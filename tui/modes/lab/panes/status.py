@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.key_commands import is_workload_stopped
 from tui.modes.lab.panes.fault_preview import target_nodes
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
-from tui.shell.footer import LAST_COMMAND_LABEL
+from tui.shell.painting.footer import LAST_COMMAND_LABEL
 from tui.state import Row, StatusText, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 

@@ -18,8 +18,8 @@ from rich.cells import cell_len
 
 from cluster.core.types import Micros
 from cluster.telemetry.events import LabOpened
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.overload import RECENT_US
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.reducers.overload import RECENT_US
 from cluster.telemetry.run_story.model import ActionKind, Effect, EffectKind, Entry, EntryId, has_effect, list_effects
 from cluster.telemetry.run_story.wording import (
     abbreviate_effect,

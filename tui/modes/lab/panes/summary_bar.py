@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import Overview, build_overview
 from tui.modes.lab.panes.reporters import shorten_name

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerStatus
-from cluster.telemetry.memoize import memoize_last_per_node
+from cluster.telemetry.queries.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView
 
 NO_EVIDENCE = -1  # in place of a φ value: the node has no data about the peer

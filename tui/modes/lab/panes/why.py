@@ -11,8 +11,7 @@ from msgspec.structs import replace
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerProgress, VoteReported
-from cluster.telemetry.freeze import lab_age_us
-from cluster.telemetry.quorum import (
+from cluster.telemetry.queries.quorum import (
     NO_LEADER,
     blocked_links,
     cluster_status,
@@ -27,6 +26,7 @@ from cluster.telemetry.quorum import (
     reachable_voters,
     voters_of,
 )
+from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tui.modes.lab.screens.base import OnePaneScreen
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.state import Row, UiState
 
 

@@ -11,7 +11,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.faults.chart import SPAN_CELLS
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 

@@ -16,7 +16,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import story
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.shell.screen import MULTI_PANE_SIZE
 from tui.state import Row, UiState
 from tui.widgets.cluster_picture.layout import CARD_WIDTH_FULL

@@ -7,11 +7,11 @@ from typing import ClassVar
 
 from textual.app import ComposeResult
 
-from cluster.telemetry.roster import current_members
+from cluster.telemetry.queries.roster import current_members
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.telemetry.check_names import display_check
-from cluster.telemetry.unchecked import describe_unchecked, find_unchecked, list_pending_checks
+from cluster.reports.unchecked import describe_unchecked, find_unchecked, list_pending_checks
+from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.own.panes.nodes import format_latency

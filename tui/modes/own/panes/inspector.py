@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.reported_state import ReportedState
+from cluster.telemetry.event_types.reported_state import ReportedState
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.state import LabState

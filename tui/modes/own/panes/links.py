@@ -14,7 +14,7 @@ from cluster.commands.roster import Pair
 from cluster.commands.targets import CLIENT, is_port, without_port
 from cluster.core.types import sorted_by_number
 from cluster.faults.plan import LinkFault, compose_links
-from cluster.telemetry.traffic import ALL_CLIENTS, LinkTraffic, TypeTraffic
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, LinkTraffic, TypeTraffic
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.reporters import shorten_name
 from tui.state import Row, Span, UiState

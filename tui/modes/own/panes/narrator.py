@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT
-from cluster.telemetry import traffic
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.servers import UNRESPONSIVE
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.servers import UNRESPONSIVE
 from cluster.telemetry.view import ClusterView
 from tui.modes.own.panes.nodes import UNREAD_WARNING_US
 from tui.modes.own.view import describe_verdict, find_leader, format_connect_command, names_in_state, node_noun

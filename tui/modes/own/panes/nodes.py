@@ -7,9 +7,9 @@ from functools import partial
 from typing import NamedTuple
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.telemetry.reported_state import ReportedState
-from cluster.telemetry.servers import UNRESPONSIVE
-from cluster.telemetry.traffic import NodeTraffic
+from cluster.telemetry.event_types.reported_state import ReportedState
+from cluster.telemetry.event_types.servers import UNRESPONSIVE
+from cluster.telemetry.event_types.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView, NodeView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import is_partitioned, side_letter

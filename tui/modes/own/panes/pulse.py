@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.traffic import PHASE_FINISHING
-from cluster.telemetry.unchecked import list_pending_checks
+from cluster.reports.unchecked import list_pending_checks
+from cluster.telemetry.event_types.traffic import PHASE_FINISHING
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.summary_bar import describe_cluster, describe_doubt, render_answers
 from tui.modes.own.overview import build_overview

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.telemetry import traffic
+from cluster.telemetry.event_types import traffic
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.node_logs import compare_node_logs
 from tui.modes.lab.panes.raft.narration import explain_logs

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.request_groups import RequestGroup
-from cluster.telemetry.server_names import name_servers
-from cluster.telemetry.traffic import PHASE_STARTING, RequestRecord
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.traffic import PHASE_STARTING, RequestRecord
+from cluster.telemetry.reducers.request_groups import RequestGroup
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.state import Row, Span, UiState

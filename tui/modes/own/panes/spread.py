@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.core.types import SECOND, NodeId
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.spreads import Spread, find_origin
+from cluster.telemetry.reducers.freeze import lab_duration_us
+from cluster.telemetry.reducers.spreads import Spread, find_origin
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import sorted_by_side

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import Micros
-from cluster.telemetry.traffic import StderrLine
+from cluster.telemetry.event_types.traffic import StderrLine
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.modes.own.state import ScrollState

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.core.types import NodeId
+from cluster.telemetry.event_types.servers import UNRESPONSIVE
 from cluster.telemetry.events import PeerState
-from cluster.telemetry.servers import UNRESPONSIVE
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.panes.live.scene_builder import SceneBuilder

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.causes.debug_commands import command_name
-from cluster.causes.own.application.rows import find_opening
-from cluster.causes.own.failure_story.steps import find_story_entry
-from cluster.causes.violations import list_violations
+from cluster.debugger.answers.violations import list_violations
+from cluster.debugger.debug_commands import command_name
+from cluster.debugger.systems.requests.rows import find_opening
+from cluster.debugger.systems.steps import find_story_entry
 from tui.modes.debugger.controller import MESSAGE_PANE, WHY_PANE
 from tui.modes.debugger.panes.selection import selected_step
 from tui.modes.debugger.run import DebugRun
@@ -16,7 +16,7 @@ from tui.modes.own.request_debugger.navigator import RequestNavigator
 from tui.modes.own.request_debugger.panes import details, logs, picture
 from tui.modes.own.timeline.controller import ProgramDebuggerController
 from tui.shell.controller import Click, Context
-from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.shell.reducer import FlagToggled
 from tui.state import PreviewLine, hints
 from tui.widgets.drawing.spans import text_of

@@ -6,12 +6,12 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from cluster.causes.debug_commands import parse_pattern_line
-from cluster.causes.own.application.queries import find_entries
-from cluster.causes.own.application.timeline import Entry, RequestTimeline
-from cluster.causes.own.claims import EntryCited
-from cluster.causes.reasons import Reason
 from cluster.core.errors import UsageError
+from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.debug_commands import parse_pattern_line
+from cluster.debugger.systems.claims import EntryCited
+from cluster.debugger.systems.requests.queries import find_entries
+from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
 from tui.modes.debugger.panes import matches, selection
 from tui.modes.debugger.search import SearchController
 from tui.modes.debugger.target import Destination

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.outline import PlaybackProgress
+from cluster.telemetry.replay.outline import PlaybackProgress
 from cluster.text.plaintext import mask_controls
 from tui.modes.debugger.panes.selection import debugger_state
 from tui.modes.debugger.screen import DebuggerScreen
@@ -10,7 +10,7 @@ from tui.modes.debugger.view import Branch, DebugView
 from tui.modes.own.request_debugger.panes import logs
 from tui.modes.own.request_debugger.state import RequestsState, shown_timeline
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, fit, width_of
 

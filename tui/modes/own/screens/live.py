@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from cluster.telemetry.outline import PlaybackProgress
+from cluster.telemetry.replay.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.live import EVENT_PANES, PICTURE_PANE, LiveScreen
 from tui.modes.lab.state import LabState
 from tui.modes.own.state import ScrollState
 from tui.shell.mode import View
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 from tui.state import Row, UiState
 
 

@@ -7,7 +7,7 @@ from textual.containers import Horizontal
 
 from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.raft import LEADERS_PANE, LOGS_PANE, RaftScreen
-from tui.shell.painter import Pane
+from tui.shell.painting.painter import Pane
 
 
 class UserNodeRaftScreen(RaftScreen):

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.geometry import Region
 
-from cluster.telemetry.log_lines import LogLine
-from cluster.telemetry.outline import PlaybackProgress
-from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.reducers.log_lines import LogLine
+from cluster.telemetry.replay.outline import PlaybackProgress
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.faults import FaultsScreen
@@ -27,7 +27,7 @@ from tui.modes.own.screens.protocols import UserNodeRaftScreen
 from tui.modes.own.server_names import with_server_names, with_server_names_in_chapters
 from tui.shell.mode import View
 from tui.shell.overlays import Overlay
-from tui.shell.painter import Painter, Pane
+from tui.shell.painting.painter import Painter, Pane
 from tui.state import Row, UiState
 from tui.widgets.themes import ThemeStyles
 

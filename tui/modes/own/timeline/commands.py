@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from cluster.causes import debug_commands
-from cluster.causes.pattern_parser import pattern_names
 from cluster.core.errors import UsageError
+from cluster.debugger import debug_commands
+from cluster.debugger.search.pattern_parser import pattern_names
 from tui.modes.debugger.commands import USAGES
 from tui.modes.debugger.view import Branch
 from tui.state import PreviewLine, hints

@@ -11,16 +11,16 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import InputHandled
-from cluster.causes.debug_commands import command_name
-from cluster.causes.debugger import WriteFile
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD
-from cluster.causes.own.claims import SendCause
-from cluster.causes.own.evidence import SIMULATED_RUN
-from cluster.causes.own.run import ObservedRun
-from cluster.causes.participants import is_node
-from cluster.causes.violations import list_violations
-from cluster.telemetry.observed import ObservedMessage
+from cluster.debugger.answers.claims import InputHandled
+from cluster.debugger.answers.violations import list_violations
+from cluster.debugger.debug_commands import command_name
+from cluster.debugger.debugger import WriteFile
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, HELD
+from cluster.debugger.systems.claims import SendCause
+from cluster.debugger.systems.evidence import SIMULATED_RUN
+from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.traces.participants import is_node
+from cluster.telemetry.tracing.observed import ObservedMessage
 from tui.modes.debugger.controller import DIAGRAM_PANE, WHY_PANE, DebuggerController
 from tui.modes.debugger.navigator import DiagramNavigator
 from tui.modes.debugger.panes import causality, selection, story, why
@@ -34,7 +34,7 @@ from tui.modes.own.timeline.panes import message
 from tui.modes.own.timeline.tab import UserNodeTimelineTab
 from tui.shell.action import Action
 from tui.shell.controller import Click, Context
-from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.shell.reducer import StateChanged
 from tui.state import PreviewLine, UiState, hints
 from tui.widgets.drawing.spans import text_of

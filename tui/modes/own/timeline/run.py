@@ -13,16 +13,16 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
-from cluster.causes.diagram_rows import HELD, DiagramRow
-from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import Role
-from cluster.session.recorded_trace import END_OF_TIME_US, load_observed_run
-from cluster.session.recording import Recording
-from cluster.telemetry import traffic
+from cluster.debugger.debugger import ReadOnlyDebugger, WriteFile
+from cluster.debugger.diagrams.diagram_rows import HELD, DiagramRow
+from cluster.debugger.systems.run import ObservedRun
+from cluster.lab.session.recorded_trace import END_OF_TIME_US, load_observed_run
+from cluster.lab.session.recording import Recording
+from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.reported_state import StateReported
 from cluster.telemetry.events import Event, ProcessChanged, RoleReported
-from cluster.telemetry.reported_state import StateReported
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.polling_timeline import PollingTimeline
 from tui.modes.debugger.run import DebugRun

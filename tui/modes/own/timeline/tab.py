@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.debugger import WriteFile
-from cluster.causes.diagram_rows import HELD
-from cluster.causes.own.run import ObservedRun
-from cluster.session.playback import Playback
-from cluster.session.recording import Recording
+from cluster.debugger.debugger import WriteFile
+from cluster.debugger.diagrams.diagram_rows import HELD
+from cluster.debugger.systems.run import ObservedRun
+from cluster.lab.session.playback import Playback
+from cluster.lab.session.recording import Recording
+from cluster.telemetry.event_types.traffic import InterceptionChanged, MessagesLogged, MessagesManipulated
 from cluster.telemetry.events import Event, FreezeChanged
-from cluster.telemetry.traffic import InterceptionChanged, MessagesLogged, MessagesManipulated
 from tui.modes.debugger.auto_scroll import AutoScroll
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun

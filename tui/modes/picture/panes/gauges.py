@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from cluster.causes.detector.state import is_suspected, silence_limit_us
-from cluster.causes.picture.frames import Frame
 from cluster.core.types import MS
+from cluster.debugger.detector.state import is_suspected, silence_limit_us
+from cluster.debugger.picture.frames import Frame
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.spans import duration

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.picture.emphasis import Emphasis
-from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Weight
-from cluster.causes.picture.frames import Frame
-from cluster.causes.picture.observed import MESSAGES
+from cluster.debugger.picture.emphasis import Emphasis
+from cluster.debugger.picture.focus import RAFT, RUMOUR, SUSPICION, Weight
+from cluster.debugger.picture.frames import Frame
+from cluster.debugger.picture.observed import MESSAGES
 from cluster.text.plaintext import mask_controls
 from tui.modes.picture.panes.logs import names_entries
 from tui.modes.picture.panes.summary import describe_faults

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 
 from rich.cells import cell_len, set_cell_size
 
-from cluster.causes.picture.emphasis import Emphasis
-from cluster.causes.picture.frames import Frame
-from cluster.causes.picture.node_states import PicturedNode
 from cluster.core.types import NodeId
+from cluster.debugger.picture.emphasis import Emphasis
+from cluster.debugger.picture.frames import Frame
+from cluster.debugger.picture.node_states import PicturedNode
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.log_cells import term_style, word_entry

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.detector.state import is_suspected
-from cluster.causes.participants import is_node
-from cluster.causes.picture.contents import JOINT
-from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION
-from cluster.causes.picture.frames import Frame
-from cluster.causes.picture.node_states import PicturedNode
 from cluster.core.raft.state import STOPPED_TIMER_US
 from cluster.core.types import MS, NodeId, sorted_by_number
+from cluster.debugger.detector.state import is_suspected
+from cluster.debugger.picture.contents import JOINT
+from cluster.debugger.picture.focus import RAFT, RUMOUR, SUSPICION
+from cluster.debugger.picture.frames import Frame
+from cluster.debugger.picture.node_states import PicturedNode
+from cluster.debugger.traces.participants import is_node
 from cluster.text.plaintext import mask_controls
 from tui.widgets.cluster_picture.scene import ROLE_WORDS, Label, Node, label_role
 from tui.widgets.drawing.node_glyphs import node_glyph

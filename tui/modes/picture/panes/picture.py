@@ -12,11 +12,11 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 
-from cluster.causes.participants import is_node
-from cluster.causes.picture.emphasis import read_emphasis
-from cluster.causes.picture.focus import RUMOUR, SUSPICION
-from cluster.causes.picture.frames import Frame
-from cluster.telemetry.turns import SentMessage
+from cluster.debugger.picture.emphasis import read_emphasis
+from cluster.debugger.picture.focus import RUMOUR, SUSPICION
+from cluster.debugger.picture.frames import Frame
+from cluster.debugger.traces.participants import is_node
+from cluster.telemetry.tracing.turns import SentMessage
 from tui.modes.picture.panes import summary
 from tui.modes.picture.panes.gauges import draw_gauges
 from tui.modes.picture.panes.legend_row import render_legend

@@ -6,11 +6,11 @@ import re
 
 from rich.cells import cell_len
 
-from cluster.causes.descriptions import format_seconds
-from cluster.causes.detector.state import is_suspected
-from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION
-from cluster.causes.picture.frames import Frame
 from cluster.core.types import MS, SECOND, Micros
+from cluster.debugger.answers.descriptions import format_seconds
+from cluster.debugger.detector.state import is_suspected
+from cluster.debugger.picture.focus import RAFT, RUMOUR, SUSPICION
+from cluster.debugger.picture.frames import Frame
 from cluster.text.event_phrases import shorten_elections
 from tui.modes.picture.panes.nodes import display_state
 from tui.state import Line, Row

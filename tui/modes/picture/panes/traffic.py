@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from cluster.causes.picture import focus
-from cluster.causes.picture.clip import Flight
-from cluster.causes.picture.contents import CLIENT, Exchange
-from cluster.causes.picture.emphasis import Emphasis
-from cluster.causes.picture.focus import RAFT, RUMOUR, SUSPICION, Weight
-from cluster.causes.picture.frames import Frame
-from cluster.causes.picture.observed import MESSAGES
 from cluster.core.raft.messages import AppendEntries
 from cluster.core.types import sorted_by_number
-from cluster.telemetry.turns import SentMessage
+from cluster.debugger.picture import focus
+from cluster.debugger.picture.clip import Flight
+from cluster.debugger.picture.contents import CLIENT, Exchange
+from cluster.debugger.picture.emphasis import Emphasis
+from cluster.debugger.picture.focus import RAFT, RUMOUR, SUSPICION, Weight
+from cluster.debugger.picture.frames import Frame
+from cluster.debugger.picture.observed import MESSAGES
+from cluster.telemetry.tracing.turns import SentMessage
 from cluster.text.plaintext import mask_controls
 from tui.widgets.cluster_picture.scene import Label, Link, Message, Stroke
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from cluster.causes.descriptions import describe_message_fields
-from cluster.causes.lab.protocols import PROTOCOLS
-from cluster.causes.raft.descriptions import describe_entry
-from cluster.telemetry.turns import SentMessage
+from cluster.debugger.answers.descriptions import describe_message_fields
+from cluster.debugger.built_in.protocols import PROTOCOLS
+from cluster.debugger.raft.descriptions import describe_entry
+from cluster.telemetry.tracing.turns import SentMessage
 from tui.modes.talk.view import STOPPED, TalkView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows

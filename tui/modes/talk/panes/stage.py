@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.causes.picture.clip import Flight
-from cluster.talks.scenes import Scene
+from cluster.debugger.picture.clip import Flight
+from scenarios.talks.scenes import Scene
 from tui.modes.lab.panes import events
 from tui.modes.lab.panes.detector import chart
 from tui.modes.lab.panes.gossip import curve

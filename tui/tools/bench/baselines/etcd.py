@@ -7,8 +7,8 @@ import shutil
 from collections.abc import Sequence
 from typing import Final
 
-from cluster.backends.etcd.local import build_member_arguments, fetch_status
 from cluster.core.errors import EnvironmentFailed
+from scenarios.backends.etcd.local import build_member_arguments, fetch_status
 from tui.tools.bench.baselines.grpc_load import GrpcLoad
 from tui.tools.bench.baselines.interface import WARM_UP_S, LoadCounter, LoadResult, slots_per_connection
 from tui.tools.bench.baselines.measure import measure_load

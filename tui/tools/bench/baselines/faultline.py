@@ -13,10 +13,10 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.kv.ops import Put
 from cluster.core.types import MS, NodeId
+from cluster.lab.node.listener import set_nodelay
+from cluster.lab.supervisor.profiles import PROFILES
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.listener import set_nodelay
-from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import NodeEventBatch
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.specs import NodeSpec
@@ -74,7 +74,7 @@ class Faultline:
             )
             path = servers.path / f"{node}.spec"
             write_atomically(path, msgspec.msgpack.encode(spec))
-            servers.spawn(node, [sys.executable, "-P", "-m", "cluster.node", str(path)])
+            servers.spawn(node, [sys.executable, "-P", "-m", "cluster.lab.node", str(path)])
         try:
             await asyncio.wait_for(asyncio.shield(leader_found), LEADER_TIMEOUT_S)
         except TimeoutError:

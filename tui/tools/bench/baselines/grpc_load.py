@@ -17,7 +17,7 @@ import time
 from collections import deque
 from typing import Final, cast
 
-from cluster.node.listener import set_nodelay
+from cluster.lab.node.listener import set_nodelay
 from tui.tools.bench.baselines.interface import LoadCounter, encode_requests
 
 _PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"

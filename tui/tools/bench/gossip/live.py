@@ -12,7 +12,7 @@ from typing import Final
 
 from cluster.commands.quantities import format_percent
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.supervisor.profiles import policy_of
+from cluster.lab.supervisor.profiles import policy_of
 from cluster.telemetry.events import Event, NodeState, RumourLearned
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView

@@ -18,7 +18,7 @@ from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS
 from cluster.commands.tuning import Tuning, TuningChange, with_tuning
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
-from cluster.supervisor.profiles import PROFILES, policy_of
+from cluster.lab.supervisor.profiles import PROFILES, policy_of
 from cluster.telemetry.specs import LabSpec
 from cluster.text.wrapping import wrap_words
 from tui.option_types import DecimalNumber, Duration, TuningAssignment

@@ -17,10 +17,10 @@ import click
 import msgspec
 
 from cluster.core.types import MS, SECOND, Micros
-from cluster.node.process import loop_factory
-from cluster.supervisor.profiles import PROFILES
+from cluster.lab.node.process import loop_factory
+from cluster.lab.supervisor.profiles import PROFILES
 from cluster.telemetry.events import Event, FaultBegan, RoleReported
-from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.queries.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tui.tools.bench.lab import BenchLab

@@ -16,7 +16,7 @@ import msgspec
 
 from cluster.commands.quantities import format_percent
 from cluster.core.types import NODES_MAX
-from cluster.node.process import loop_factory
+from cluster.lab.node.process import loop_factory
 from cluster.runtime.platform.processes import max_rss_bytes
 from tui.tools.bench.gossip.live import measure_live
 from tui.tools.bench.gossip.results import Case, CaseResult

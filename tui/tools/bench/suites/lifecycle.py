@@ -23,7 +23,7 @@ import psutil
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime.platform.processes import read_process
 from cluster.telemetry.events import CommandDone, Event
-from cluster.telemetry.roster import find_running_leader
+from cluster.telemetry.queries.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import ClusterView
 from tui.tools.bench.baselines.faultline import Faultline

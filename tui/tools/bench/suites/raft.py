@@ -16,7 +16,7 @@ import click
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.node.process import loop_factory
+from cluster.lab.node.process import loop_factory
 from tui.option_types import Duration
 from tui.tools.bench.baselines.etcd import Etcd
 from tui.tools.bench.baselines.faultline import Faultline

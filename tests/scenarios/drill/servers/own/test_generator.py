@@ -5,7 +5,13 @@ import re
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.drill.servers.definition import Setup, build_spec, build_survey_lab, load_server_drill, write_causes
+from scenarios.drill.servers.loading.definition import (
+    Setup,
+    build_spec,
+    build_survey_lab,
+    load_server_drill,
+    write_causes,
+)
 from scenarios.drill.servers.own.calls import Kind, Route
 from scenarios.drill.servers.own.preparation import _judge_requests
 from scenarios.drill.trainee.shell_effects import is_read_only

@@ -19,7 +19,7 @@ from tui.modes.demo.panes.steps import render_presenter_status
 from tui.modes.demo.state import DemoState
 from tui.modes.demo.trial import with_claimed_rule
 from tui.modes.incidents.loading import build_incident_details
-from tui.modes.incidents.panes.impact import describe_allowed_values, measure_impact
+from tui.modes.incidents.panes.wording.impact import describe_allowed_values, measure_impact
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles

@@ -19,14 +19,14 @@ from scenarios.watch.run_view import Cell, ObservedFault, RunView
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN
-from tui.modes.incidents.panes import run_panel
+from tui.modes.incidents.panes.drawings import run_panel
 from tui.modes.incidents.panes.narrator import current_sentence
 from tui.modes.incidents.panes.run_status import abbreviate_run_state, describe_run_state, notable_settings
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.screens.run import RunScreen
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView
-from tui.shell.painter import Painter
+from tui.shell.painting.painter import Painter
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from scenarios.watch.differences import Differences
 from scenarios.watch.run_pair import Change, RatedValue
 from scenarios.watch.table_summary import SummaryRow
-from tests.tui.modes.incidents.panes.test_strips import sketch
-from tests.tui.modes.incidents.panes.test_table import OVER, pair
+from tests.tui.modes.incidents.panes.drawings.test_strips import sketch
+from tests.tui.modes.incidents.panes.drawings.test_table import OVER, pair
 from tests.tui.modes.incidents.test_controller import Bench
 from tui.modes.incidents.panes import broken, differences, scrolling
 from tui.modes.incidents.state import DIFFERENCES_PANE, PANE_BY_VARIANT, VARIANTS, IncidentState

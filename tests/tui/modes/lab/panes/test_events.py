@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.reducers.log_lines import LogLine
 from tests.tui.row_text import joined_text, lines
 from tests.tui.sample_raft_gossip import ZERO, healthy
 from tests.tui.sample_views import split_brain

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from cluster.sim.run import run
-from cluster.telemetry.event_validation import validate_batch
+from cluster.telemetry.event_types.event_validation import validate_batch
 from cluster.telemetry.fold import fold
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY
-from tests.cluster.sim.test_gossip_commands import scripted
+from tests.cluster.sim.faults.test_gossip_commands import scripted
 from tests.tui.builders import MODES, ui_state
 from tui.modes.lab.mode import LabMode
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.quorum import quorum_statuses
+from cluster.telemetry.queries.quorum import quorum_statuses
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui import sample_views as views

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.fold import fold, fold_all
-from cluster.telemetry.log_lines import LogLine
+from cluster.telemetry.reducers.log_lines import LogLine
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.telemetry.log_lines import KEY_EVENT_KINDS, LogLine
+from cluster.telemetry.reducers.log_lines import KEY_EVENT_KINDS, LogLine
 from tui.modes.lab.panes.log_groups import GROUP_GAP_MAX_US, LineGroup, group_lines
 
 MS = 1_000

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.reach import measure_reach
+from cluster.telemetry.queries.reach import measure_reach
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.run_story.runs import simulate
 from tests.tui.golden.scenes import view_at

@@ -11,7 +11,7 @@ from cluster.core.types import MS, SECOND
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.quorum import has_working_disk
+from cluster.telemetry.queries.quorum import has_working_disk
 from tests.tui import sample_views as views
 from tests.tui.row_text import lines
 from tests.tui.sample_views import NOW

@@ -16,10 +16,10 @@ from cluster.commands.tuning import Tuning
 from cluster.core.detect.phi import cassandra, silence_limit_us
 from cluster.core.detect.window import MAX_INTERVAL_FACTOR
 from cluster.core.types import MS, Micros, NodeId
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.heartbeat_reports import latest_sample
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.outages import Outage, process_outages
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.outages import Outage, process_outages
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import latest_sample
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import default_observer
 from tui.widgets.drawing.spans import duration

@@ -17,11 +17,11 @@ from typing import NamedTuple
 from cluster.commands.tuning import Tuning
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.ground_truth import CAUSE_BY_OUTAGE
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample
-from cluster.telemetry.outages import Outage
-from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.queries.ground_truth import CAUSE_BY_OUTAGE
+from cluster.telemetry.queries.outages import Outage
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample
+from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data
 from tui.modes.lab.panes.detector.names import render_name

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import Micros
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.ground_truth import find_present_truth
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, latest_sample
-from cluster.telemetry.own_clock import is_misread
+from cluster.telemetry.queries.ground_truth import find_present_truth
+from cluster.telemetry.queries.own_clock import is_misread
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import NO_HEARTBEAT, latest_sample
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.advice import Advice, advise

@@ -6,11 +6,11 @@ from typing import NamedTuple
 
 from cluster.core.types import MS
 from cluster.faults.plan import LinkFault
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.ground_truth import find_present_truth
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
-from cluster.telemetry.outages import process_outages
-from cluster.telemetry.reachability import list_blocked_links
+from cluster.telemetry.queries.ground_truth import find_present_truth
+from cluster.telemetry.queries.outages import process_outages
+from cluster.telemetry.queries.reachability import list_blocked_links
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import NO_HEARTBEAT
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.pair import NodePair

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.core.types import SECOND, NodeId, sorted_by_number
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.ground_truth import find_present_truth
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample, peer_samples
-from cluster.telemetry.outages import process_outages
+from cluster.telemetry.queries.ground_truth import find_present_truth
+from cluster.telemetry.queries.outages import process_outages
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import NO_HEARTBEAT, PeerSample, latest_sample, peer_samples
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.names import find_cursor, render_name
 from tui.modes.lab.panes.detector.pair import NodePair

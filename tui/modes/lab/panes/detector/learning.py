@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.heartbeat_reports import ARCHIVE_US, PeerSample, archived_samples, latest_sample
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import ARCHIVE_US, PeerSample, archived_samples, latest_sample
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from cluster.text.durations import format_precise_duration
 from tui.modes.lab.panes.detector.chart import render_notice

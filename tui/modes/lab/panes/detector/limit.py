@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from math import ceil, exp
 
 from cluster.core.types import MS, Micros
-from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
-from cluster.telemetry.own_clock import is_misread
+from cluster.telemetry.queries.own_clock import is_misread
+from cluster.telemetry.reducers.heartbeat_reports import NO_HEARTBEAT, PeerSample
 from cluster.telemetry.view import ClusterView
 from cluster.text.durations import format_precise_duration, round_to_ms
 from tui.modes.lab.panes.detector.plot import (

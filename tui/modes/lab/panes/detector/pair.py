@@ -10,8 +10,8 @@ from collections import Counter
 from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId, sorted_by_number
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.outages import partitioned_since
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.outages import partitioned_since
 from cluster.telemetry.view import ClusterView, Connectivity, SuspicionOutcome
 from tui.modes.lab.state import LabState
 from tui.state import UiState

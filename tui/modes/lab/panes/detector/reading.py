@@ -13,11 +13,11 @@ from cluster.commands import display_command
 from cluster.commands.tuning import Tuning
 from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.ground_truth import find_present_truth, find_truth_during
-from cluster.telemetry.heartbeat_reports import LIMIT_ERROR_MAX_US, NO_HEARTBEAT, PeerSample
-from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.own_clock import find_true_start_us, is_misread
+from cluster.telemetry.queries.ground_truth import find_present_truth, find_truth_during
+from cluster.telemetry.queries.memoize import memoize_last
+from cluster.telemetry.queries.own_clock import find_true_start_us, is_misread
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import LIMIT_ERROR_MAX_US, NO_HEARTBEAT, PeerSample
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause
 from tui.modes.lab.panes.detector.pair import FOLLOW_AFTER_END_US, NodePair
 from tui.modes.lab.panes.detector.silences import (

@@ -19,10 +19,10 @@ from typing import NamedTuple
 
 from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import MS, Micros
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
-from cluster.telemetry.outages import Outage, peer_outages, process_outages
-from cluster.telemetry.own_clock import find_true_start_us
+from cluster.telemetry.queries.outages import Outage, peer_outages, process_outages
+from cluster.telemetry.queries.own_clock import find_true_start_us
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
 from cluster.telemetry.view import SUSPICIONS_MAX, ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import Episode, latest_episode
 from tui.modes.lab.state import CHART_SPANS_S, EpisodeReports, LabState

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from cluster.commands import display_command
-from cluster.telemetry.freeze import lab_age_us, lab_duration_us
+from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.impact.model import Source, Tally
-from cluster.telemetry.log_lines import display_end_reason
-from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.reducers.freeze import lab_age_us, lab_duration_us
+from cluster.telemetry.reducers.log_lines import display_end_reason
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import fault_remaining_us

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.commands import display_command
-from cluster.telemetry.log_lines import display_tag
+from cluster.telemetry.reducers.log_lines import display_tag
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import LineGroup

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.telemetry.impact.builder import find_worst, is_schedule, list_main_faults
 from cluster.telemetry.impact.model import Impact, Source
-from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
 from tui.modes.lab.panes.fault_selection import list_faults

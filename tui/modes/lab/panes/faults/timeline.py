@@ -11,7 +11,7 @@ from cluster.commands.verb import FaultDisplay
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import MS
 from cluster.telemetry.impact.model import Accuracy, Impact, Source
-from cluster.telemetry.memoize import memoize_last
+from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.fault_selection import Fault, list_faults, selected_fault_id
 from tui.modes.lab.panes.faults.chart import Chart

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.core.types import MS
-from cluster.telemetry.freeze import lab_age_us
+from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.impact.builder import PARTNERS_MAX, is_schedule
 from cluster.telemetry.impact.model import SLOWNESS_DISCOUNT, Harm, Source, Tally
+from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.run_story.causes import AFTERMATH_US
 from cluster.telemetry.run_story.model import ActionKind, EffectKind, Entry, has_effect
 from cluster.telemetry.run_story.wording import omit_duration, shorten_fault
-from cluster.telemetry.server_names import name_servers
 from cluster.telemetry.view import ClusterView
 from cluster.text.phrases import join_words
 from cluster.text.plaintext import mask_controls

@@ -11,8 +11,8 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from cluster.core.types import MS, Micros, NodeId
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.reach import Reach, measure_reach
+from cluster.telemetry.queries.reach import Reach, measure_reach
+from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import select_rumour
 from tui.modes.lab.panes.gossip.epidemic import expect_delays

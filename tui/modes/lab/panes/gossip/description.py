@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import takewhile
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.reach import Absence, Reach, measure_reach
+from cluster.telemetry.queries.reach import Absence, Reach, measure_reach
+from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import select_rumour
 from tui.modes.lab.panes import hints, narrator

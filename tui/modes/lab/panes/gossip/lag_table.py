@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.memoize import memoize_last_per_node
-from cluster.telemetry.roster import STATE_AGE_MAX_US
+from cluster.telemetry.queries.memoize import memoize_last_per_node
+from cluster.telemetry.queries.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 
 # Nodes report their copies to the dashboard at different times, normally up to 250 ms apart. An observer that reported

@@ -12,7 +12,7 @@ from itertools import groupby
 
 from cluster.core.types import NodeId, node_number, sorted_by_number
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.ground_truth import find_present_truth
+from cluster.telemetry.queries.ground_truth import find_present_truth
 from cluster.telemetry.view import ClusterView, SuspicionCause
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports
 from tui.state import Row, Span

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from cluster.core.types import NodeId
-from cluster.telemetry.reach import Absence
+from cluster.telemetry.queries.reach import Absence
 from tui.widgets.cluster_picture.cards import draw_border, put_centred
 from tui.widgets.cluster_picture.layout import Box
 from tui.widgets.cluster_picture.scene import Label, Node

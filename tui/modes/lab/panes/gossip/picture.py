@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.reach import Reach, measure_reach
-from cluster.telemetry.rumours import quote_rumour
+from cluster.telemetry.queries.reach import Reach, measure_reach
+from cluster.telemetry.reducers.rumours import quote_rumour
 from cluster.telemetry.view import ClusterView, Rumour
 from tui.modes.lab.overview import list_rumours, select_rumour
 from tui.modes.lab.panes.gossip.curve import render_curve

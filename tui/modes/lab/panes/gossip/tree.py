@@ -11,8 +11,8 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.freeze import lab_duration_us
-from cluster.telemetry.reach import UNKNOWN_SENDER, Reach
+from cluster.telemetry.queries.reach import UNKNOWN_SENDER, Reach
+from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.gossip.missing import HEADING, Missing, draw_column, measure_column
 from tui.state import Row

@@ -11,11 +11,11 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 
 from cluster.commands import display_command
-from cluster.telemetry.check_names import display_check
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.display.violation_text import describe_check
 from cluster.telemetry.events import CheckStatusChanged
-from cluster.telemetry.freeze import lab_age_us
+from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView, FaultView, Sample
-from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import fault_remaining_us
 from tui.modes.lab.panes.suspicion import format_phi
 from tui.state import Row, Span, UiState

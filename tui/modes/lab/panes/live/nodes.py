@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from cluster.commands.verbs import FAULT_DISPLAYS
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.memoize import memoize_last, memoize_last_per_node
-from cluster.telemetry.overload import disk_wait_us
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses
+from cluster.telemetry.queries.memoize import memoize_last, memoize_last_per_node
+from cluster.telemetry.queries.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, current_leader, quorum_statuses
+from cluster.telemetry.reducers.overload import disk_wait_us
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import (
     fault_remaining_us,

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerState
-from cluster.telemetry.memoize import memoize_last_per_node
+from cluster.telemetry.queries.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView, NodeView, SuspicionCause
 from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.live.suspects import STYLE_BY_CAUSE, render_suspects

@@ -6,8 +6,8 @@ A *verdict* (`ClassifiedSuspicion`) records that an observer started or stopped 
 from __future__ import annotations
 
 from cluster.core.types import MS, NodeId, sorted_by_number
-from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.suspicions import display_cause
+from cluster.telemetry.reducers.freeze import lab_us
+from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCause
 from cluster.text.durations import format_duration
 from tui.modes.lab.connectivity import report_age_us

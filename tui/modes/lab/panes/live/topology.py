@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.partition_sides import dropped_between_sides
-from cluster.telemetry.quorum import QUORUM, cluster_status, current_leader, quorum_statuses, voters_of
+from cluster.telemetry.queries.quorum import QUORUM, cluster_status, current_leader, quorum_statuses, voters_of
+from cluster.telemetry.reducers.partition_sides import dropped_between_sides
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.overview import build_overview

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.quorum import QUORUM, count_voters, quorum_statuses
+from cluster.telemetry.queries.quorum import QUORUM, count_voters, quorum_statuses
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.panes.node_logs import describe_logs

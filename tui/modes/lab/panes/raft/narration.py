@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.telemetry.quorum import QUORUM, cluster_status, count_voters, voters_of
+from cluster.telemetry.queries.quorum import QUORUM, cluster_status, count_voters, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.panes import hints, narrator

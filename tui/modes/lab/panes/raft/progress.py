@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from cluster.core.types import node_number
 from cluster.telemetry.events import NodeState, PeerProgress
-from cluster.telemetry.own_clock import mark_own_clock
-from cluster.telemetry.quorum import current_leader, has_quorum_contact, quorum_size, voters_of
+from cluster.telemetry.queries.own_clock import mark_own_clock
+from cluster.telemetry.queries.quorum import current_leader, has_quorum_contact, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links
 from tui.modes.lab.panes.causes import explain_follower_lag

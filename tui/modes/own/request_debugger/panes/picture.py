@@ -6,11 +6,11 @@ from functools import lru_cache
 
 from msgspec.structs import replace
 
-from cluster.causes.own.application.rows import RequestRow
-from cluster.causes.own.application.timeline import Entry, RequestTimeline
-from cluster.causes.own.application.wording import build_request_arrow, build_response_arrow
 from cluster.core.types import SECOND
-from cluster.telemetry.sequence import Actor, Condition, Sequence, Step, Tone
+from cluster.debugger.systems.requests.rows import RequestRow
+from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
+from cluster.debugger.systems.requests.wording import build_request_arrow, build_response_arrow
+from cluster.telemetry.display.sequence import Actor, Condition, Sequence, Step, Tone
 from tui.modes.debugger.panes import diagram
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.view import Branch, DebugView

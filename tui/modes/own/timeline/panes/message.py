@@ -9,25 +9,25 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from cluster.causes.descriptions import (
+from cluster.commands import display_command
+from cluster.core.types import MS, Micros
+from cluster.debugger.answers.descriptions import (
     describe_effects,
     describe_external_event,
     describe_loss,
     describe_turn,
     format_seconds,
 )
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD
-from cluster.causes.own.exchanges import find_turn_stderr, is_truncated
-from cluster.causes.own.explainer import ObservedProtocols
-from cluster.causes.own.rendering import format_alteration, format_fields
-from cluster.causes.own.states import find_state_change, list_fields, state_at
-from cluster.causes.trace import RunTrace, TracedMessage
-from cluster.commands import display_command
-from cluster.core.types import MS, Micros
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD
+from cluster.debugger.systems.exchanges import find_turn_stderr, is_truncated
+from cluster.debugger.systems.explainer import ObservedProtocols
+from cluster.debugger.systems.rendering import format_alteration, format_fields
+from cluster.debugger.systems.states import find_state_change, list_fields, state_at
+from cluster.debugger.traces.trace import RunTrace, TracedMessage
+from cluster.telemetry.event_types.traffic import MessageRecord, StderrLine
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.observed import Delivered, Noted, ObservedMessage
-from cluster.telemetry.traffic import MessageRecord, StderrLine
-from cluster.telemetry.turns import LostMessage, Turn
+from cluster.telemetry.tracing.observed import Delivered, Noted, ObservedMessage
+from cluster.telemetry.tracing.turns import LostMessage, Turn
 from tui.modes.debugger.panes import message as debugger_message
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView

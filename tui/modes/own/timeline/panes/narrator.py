@@ -5,9 +5,9 @@ For a lost message, for example, the text says how it was lost and which key lis
 
 from __future__ import annotations
 
-from cluster.causes.descriptions import describe_effects, describe_turn
-from cluster.causes.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, DiagramRow, is_violation_row
-from cluster.causes.trace import RunTrace
+from cluster.debugger.answers.descriptions import describe_effects, describe_turn
+from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, DiagramRow, is_violation_row
+from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.events import FaultBegan
 from tui.modes.debugger.panes import labels, selection, story
 from tui.modes.debugger.panes.why import WHY_PANE

@@ -5,8 +5,8 @@ It shows the leaders and any violation at the selected point in the run, and the
 
 from __future__ import annotations
 
-from cluster.causes.diagram_rows import HELD
-from cluster.causes.participants import is_node
+from cluster.debugger.diagrams.diagram_rows import HELD
+from cluster.debugger.traces.participants import is_node
 from tui.modes.debugger.panes import lifelines, selection
 from tui.modes.debugger.panes.cluster_state import is_stale_leader, render_violation
 from tui.modes.debugger.view import DebugView

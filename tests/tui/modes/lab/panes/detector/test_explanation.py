@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from cluster.commands.tuning import Tuning
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.heartbeat_reports import PeerSample
+from cluster.telemetry.reducers.heartbeat_reports import PeerSample
 from cluster.telemetry.view import SuspicionCause
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.lab.panes.detector.explanation import explain_reading

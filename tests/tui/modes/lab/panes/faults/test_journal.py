@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.telemetry.fold import fold, fold_all
-from cluster.telemetry.log_lines import LOG_LINES_MAX
+from cluster.telemetry.reducers.log_lines import LOG_LINES_MAX
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.modes.lab.panes.test_log_lines import chosen
 from tests.tui.row_text import joined_text, lines, style_of

@@ -7,10 +7,10 @@ import pytest
 
 from cluster.core.types import MS
 from cluster.telemetry import events as e
+from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.impact.model import Accuracy, SuspicionHistory
 from cluster.telemetry.impact.suspected import PERIODS_MAX
-from cluster.telemetry.traffic import KIND_USER_NODES
 from cluster.telemetry.view import SUSPICIONS_MAX
 from tests.cluster.telemetry.run_story.test_builder import fault, lab, suspect
 from tests.tui.modes.lab.panes.faults.test_timeline import draw

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.session.playback import Recording
+from cluster.lab.session.playback import Recording
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, Speed

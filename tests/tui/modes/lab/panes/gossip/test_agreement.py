@@ -9,12 +9,13 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from cluster.sim.script_parsing import compile_script
+from cluster.sim.scripting.script_parsing import compile_script
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry import events as e
-from cluster.telemetry import reach, rumours
 from cluster.telemetry.fold import fold
+from cluster.telemetry.queries import reach
+from cluster.telemetry.reducers import rumours
 from cluster.telemetry.view import EMPTY
 from tests.tui.builders import MODES
 from tests.tui.row_text import joined_text, lines

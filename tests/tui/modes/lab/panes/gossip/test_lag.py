@@ -6,7 +6,7 @@ import pytest
 
 from cluster.telemetry.events import PeerStatus
 from cluster.telemetry.fold import fold, fold_all
-from cluster.telemetry.roster import STATE_AGE_MAX_US
+from cluster.telemetry.queries.roster import STATE_AGE_MAX_US
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state

@@ -10,7 +10,7 @@ from cluster.core.kv.ops import Cas, Put, decode_command
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.fold import fold
-from cluster.telemetry.history_line import HistoryLine
+from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.view import EMPTY
 from tests.tui.row_text import joined_text, lines
 from tui.modes.lab.panes.raft import logs, narration

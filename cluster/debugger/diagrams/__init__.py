@@ -1,0 +1,1 @@
+"""Lays out a trace as the rows of a sequence diagram."""

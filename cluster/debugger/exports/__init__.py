@@ -1,0 +1,1 @@
+"""Exports a trace for other viewers: Mermaid, ShiViz and Perfetto."""

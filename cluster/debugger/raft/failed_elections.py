@@ -1,0 +1,240 @@
+"""Explains why a Raft cluster that had lost its leader did not elect another at once.
+
+A node wins if it runs, its timer expires, its disk stores the new term, and the votes of a majority come back before
+its next timeout. Elections are held up for as long as every voter lacks one of these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Final
+
+from cluster.commands import model
+from cluster.core.effects import FromPeer
+from cluster.core.raft.messages import RequestVote, RequestVoteResponse
+from cluster.core.raft.quorum import majority
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.debugger.answers.blockers import Blocker, Cause, Hindrance, Wait, describe_blockers, find_blockers
+from cluster.debugger.answers.hindrances import Conditions, measure_delay_us, weigh_places
+from cluster.debugger.raft.leader_loss import ELECTION_TIMEOUT_US, measure_timeout_us
+from cluster.debugger.raft.leader_terms import list_candidacies
+from cluster.debugger.raft.rivals import find_split_vote
+from cluster.debugger.raft.summaries import is_election_timeout
+from cluster.debugger.traces.trace import RunTrace
+from cluster.telemetry.tracing.turns import LostMessage, Turn
+from cluster.text.durations import format_duration
+from cluster.text.phrases import format_count, join_words
+
+_VOTING_US: Final[Micros] = 50 * MS  # a healthy election takes a few milliseconds, even on a busy machine
+_USUAL_ROUNDS: Final = 2  # a healthy cluster needs one timeout to miss its leader, and may need one more to elect one
+# Only the end of a longer outage is weighed. An election would fit into it many times, so it shows what prevents one.
+_PERIOD_MAX_US: Final[Micros] = 5 * SECOND
+_CAMPAIGNING: Final = ("precandidate", "candidate")
+_STOPPED: Final = ("down", "paused")
+_NO_DISK: Final = ("hung_disk", "failed_disk")
+_SLOWING: Final = ("delay", "throttle", "slow_disk", "fast_clock", "slow_clock")
+_CANDIDATE_ONLY: Final = ("slow_clock", "fast_clock")
+
+
+def describe_no_majority(trace: RunTrace, voters: Sequence[NodeId], blockers: Sequence[Blocker]) -> Cause:
+    """Return a clause such as `too few nodes were running: n1 and n2 were down (fault #1)`."""
+    kinds = {blocker.cause for blocker in blockers}
+    if kinds.issubset(_STOPPED):
+        lack = "were running"
+    elif kinds.isdisjoint(_NO_DISK):
+        lack = "could reach each other"
+    elif kinds.issubset(_NO_DISK):
+        lack = "could write to disk"
+    else:
+        lack = "could reach each other and write to disk"
+    nodes = "nodes" if set(voters) >= set(trace.nodes) else f"of the voters ({', '.join(voters)})"
+    return describe_blockers(blockers, "traffic").within(f"too few {nodes} {lack}: ")
+
+
+class Elections:
+    """The attempts of `voters` to elect a leader of a term above `term`, from `start_us` until the step `step`."""
+
+    def __init__(
+        self, trace: RunTrace, voters: Sequence[NodeId], term: int, start_us: Micros, step: int, end_us: Micros
+    ) -> None:
+        self._trace = trace
+        self._voters = voters
+        self._step = step
+        self._conditions = Conditions(trace, max(start_us, end_us - _PERIOD_MAX_US), end_us, step)
+        self._turns = _list_turns_since(trace, start_us, step)
+        self._timeouts = [turn for turn in self._turns if is_election_timeout(turn)]
+        self._timeout_us = max([ELECTION_TIMEOUT_US, *map(measure_timeout_us, self._timeouts)])
+        self._candidacies = list_candidacies(trace, term, step)
+        self._terms = {trace.int_value(turn.node, "term", turn.step) for turn in self._candidacies}
+        self._running = [node for node in voters if trace.process_state(node, step) not in _STOPPED]
+        self._logs = {
+            node: (trace.int_value(node, "last_term", step), trace.int_value(node, "last_index", step))
+            for node in voters
+        }
+
+    def explain_delay(self, known: frozenset[int], *, is_won: bool = False) -> Cause:
+        """Return a clause that says what held the elections up, or an empty one if they took their usual course.
+
+        The conclusion names the `known` faults anyway, so they are repeated only if they are the main point.
+        """
+        conditions = self._conditions
+        is_voting_slow = any(conditions.end_us - turn.at_us > _VOTING_US for turn in self._candidacies)
+        if not is_voting_slow and conditions.end_us - conditions.start_us <= self._timeout_us:
+            return self._describe_lost_votes()
+        # No node would have stood before the shortest timeout, which is about half of the longest.
+        first_us = min([conditions.start_us + self._timeout_us // 2, *(turn.at_us for turn in self._candidacies)])
+        weigh = partial(_weigh_best_candidate, self._logs)
+        wait = Wait(max(first_us, conditions.start_us), conditions.end_us, self._list_hindrances(), weigh=weigh)
+        blockers = find_blockers([wait]).causes
+        is_short = conditions.end_us - conditions.start_us <= _USUAL_ROUNDS * self._timeout_us
+        kinds = {blocker.cause for blocker in blockers}
+        news = [blocker for blocker in blockers if blocker.cause in _SLOWING or blocker.fault not in known]
+        if "slow_clock" in kinds and is_short and self._candidacies:
+            return self._describe_lost_votes()  # the slow clocks only made the election come a little later
+        if "slow_clock" in kinds:
+            return self._describe_idle_candidates(news)
+        if kinds.isdisjoint(_SLOWING):
+            return (
+                describe_no_majority(self._trace, self._voters, blockers) if blockers else self._describe_lost_votes()
+            )
+        split = self._describe_lost_votes()
+        if is_won and (split.text or is_short) and not any(map(self._is_late_vote, self._turns)):
+            return split  # votes that were slow, but in time, only changed when the winner was elected
+        return self._describe_slow_votes(news)
+
+    def describe_progress(self) -> str:
+        """Say how far elections that take their usual course have come."""
+        candidates = [node for node in self._running if self._trace.value(node, "role", self._step) in _CAMPAIGNING]
+        if candidates:
+            return f"{join_words(candidates)} {'is' if len(candidates) == 1 else 'are'} asking for votes"
+        has_gap = any(self._trace.find_gap(node, self._step, self._step) for node in self._running)
+        # The followers of a leader that steps down may have timed out just before.
+        turns = _list_turns_since(self._trace, self._conditions.start_us - self._timeout_us, self._step)
+        if has_gap or any(map(is_election_timeout, turns)):
+            return ""
+        if self._conditions.end_us - self._conditions.start_us <= self._timeout_us:
+            return "no election timer has expired yet"
+        recent = _list_turns_since(self._trace, self._conditions.end_us - self._timeout_us, self._step)
+        is_heard = any(turn.change("leader_heard_us") for turn in recent)
+        return "the followers still hear from it, so none starts an election" if is_heard else ""
+
+    def _list_hindrances(self) -> list[Hindrance]:
+        """List the hindrances. A delay has the share of the election timeout that it takes up as its strength."""
+        conditions = self._conditions
+        links = [(node, peer) for node in self._voters for peer in self._voters if peer != node]
+        hindrances = [each for each in conditions.list_losses(links) if each.blocker.cause != "dropped"]
+        for node in self._voters:
+            hindrances += conditions.list_stops(node)
+            hindrances += conditions.list_disk_faults(node, self._timeout_us)
+            hindrances += conditions.list_slow_clocks(node)
+        for fault in conditions.faults:
+            if delay_us := measure_delay_us(fault, is_new=True):
+                strength = min(1.0, delay_us / self._timeout_us)
+                delay = Hindrance(Blocker("delay", fault=fault.id), fault.start_us, fault.end_us + delay_us, strength)
+                hindrances += [delay._replace(link=frozenset(link)) for link in links if link in fault.links]
+            if isinstance(fault.command, model.Drift) and fault.command.factor > 1:
+                for node in fault.nodes:
+                    blocker = Blocker("fast_clock", node, fault.id)
+                    hindrances.append(Hindrance(blocker, fault.start_us, fault.end_us, 1 - 1 / fault.command.factor))
+        return hindrances
+
+    def _describe_lost_votes(self) -> Cause:
+        """Say how an election failed although the cluster could have held it, if it did."""
+        for sent in (sent for turn in self._turns for sent in turn.sent if _is_about_votes(sent.message)):
+            message = self._trace.find_message(sent.number)
+            lost = None if message is None else self._trace.message_outcome(message, self._step)
+            if isinstance(lost, LostMessage) and lost.cause == "dropped":
+                return Cause(f"the user dropped {sent.sender}'s {sent.kind} to {sent.receiver}")
+        # The newest election may yet be won, or just has been.
+        term, rivals = find_split_vote(self._turns, {max(self._terms, default=-1)})
+        return Cause(f"{join_words(rivals)} split the vote in term {term}") if rivals else Cause()
+
+    def _describe_idle_candidates(self, blockers: Sequence[Blocker]) -> Cause:
+        cause = describe_blockers(blockers, "the votes")
+        slow = {blocker.node for blocker in blockers if blocker.cause == "slow_clock"}
+        electable = [node for node in self._running if self._count_possible_votes(node) >= majority(len(self._voters))]
+        has_stood = any(turn.node in electable for turn in self._timeouts)
+        if len(electable) == 1 and electable[0] in slow and not has_stood:
+            return cause.within(f"only {electable[0]} has a log that can win, and it never stood: ")
+        return cause.within("the nodes that could win were slow to stand: ")
+
+    def _count_possible_votes(self, node: NodeId) -> int:
+        return sum(self._logs[peer] <= self._logs[node] for peer in self._running)
+
+    def _describe_slow_votes(self, blockers: Sequence[Blocker]) -> Cause:
+        cause = describe_blockers(blockers, "the votes")
+        if not any(map(self._is_late_vote, self._turns)):
+            return cause.within("the voting was slow: ")
+        failures = len(self._terms) - 1  # the newest election has not failed yet, or was won
+        lead = f"{format_count(failures, 'election')} failed: " if failures > 0 else "the voting was slow: "
+        if write_us := self._find_write_time_us(blockers):
+            writes = f"two writes of {format_duration(write_us)}"
+            return cause.within(lead, f", so each vote needed {writes}, and arrived after the next timeout")
+        return cause.within(lead, ", so votes arrived after the next timeout")
+
+    def _find_write_time_us(self, blockers: Sequence[Blocker]) -> Micros:
+        """Return the time of a write if the only blocker is one slow disk fault on all running voters, or else 0."""
+        numbers = {blocker.fault for blocker in blockers}
+        for fault in self._conditions.faults:
+            if {fault.id} == numbers and isinstance(fault.command, model.Disk) and {*fault.nodes} >= {*self._running}:
+                return fault.command.delay_us
+        return 0
+
+    def _is_late_vote(self, turn: Turn) -> bool:
+        """Check whether a turn received a granted vote for a campaign that its node had given up at a timeout."""
+        vote = turn.input.message if isinstance(turn.input, FromPeer) else None
+        if not isinstance(vote, RequestVoteResponse) or not vote.granted:
+            return False
+        role = self._trace.value_before(turn, "role")
+        term = self._trace.int_value(turn.node, "term", turn.step)
+        if vote.pre:
+            return False
+        return role == "precandidate" or (role == "candidate" and vote.term < term)
+
+
+def _is_about_votes(message: object) -> bool:
+    return isinstance(message, RequestVote | RequestVoteResponse)
+
+
+def _list_turns_since(trace: RunTrace, start_us: Micros, step: int) -> list[Turn]:
+    turns = []
+    for turn in reversed(trace.turns_within(0, step)):
+        if turn.at_us < start_us:
+            break
+        turns.append(turn)
+    return turns[::-1]
+
+
+def _weigh_best_candidate(logs: Mapping[NodeId, tuple[int, int]], hindrances: Sequence[Hindrance]) -> float:
+    """Return how far the voter with the best chances is kept from winning. `logs` has each one's last entry."""
+    weights = weigh_places([each for each in hindrances if each.blocker.cause not in _CANDIDATE_ONLY])
+    results = []
+    for node, log in logs.items():
+        clocks = [each for each in hindrances if each.blocker.node == node and each.blocker.cause in _CANDIDATE_ONLY]
+        votes = [0.0]
+        for peer, peer_log in logs.items():
+            if peer != node:
+                votes.append(1.0 if peer_log > log else weights[frozenset((node, peer))] + weights[frozenset((peer,))])
+        weight = weights[frozenset((node,))] + sorted(votes)[majority(len(logs)) - 1]
+        for clock in clocks:
+            if clock.blocker.cause == "slow_clock":
+                weight += clock.strength
+            else:
+                weight /= 1 - clock.strength  # a fast clock leaves less time for the votes
+        results.append(weight)
+    return min([1.0, *results])
+
+
+def find_lost_majority(
+    trace: RunTrace, voters: Sequence[NodeId], start_us: Micros, step: int, at_us: Micros, *, counts_disks: bool
+) -> tuple[Blocker, ...]:
+    """Find the blockers that have left no majority at all from `start_us` until `at_us`, if any."""
+    conditions = Conditions(trace, start_us, at_us, step)
+    hindrances = conditions.list_losses([(node, peer) for node in voters for peer in voters if peer != node])
+    for node in voters:
+        hindrances += conditions.list_stops(node)
+        hindrances += conditions.list_disk_faults(node, 0) if counts_disks else ()
+    lasting = [each for each in hindrances if each.is_total and each.start_us <= start_us and each.end_us > at_us]
+    weigh = partial(_weigh_best_candidate, dict.fromkeys(voters, (0, 0)))
+    return find_blockers([Wait(start_us, at_us + 1, lasting, weigh=weigh)]).causes

@@ -1,0 +1,1 @@
+"""Parses search patterns, such as `role leader`, and finds their matches in a trace."""

@@ -1,0 +1,1 @@
+"""Builds the report of a finished run from its events. Start with `report`; `user_node_report` extends it for `own`."""

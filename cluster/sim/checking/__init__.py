@@ -1,0 +1,1 @@
+"""Applies the checkers of `cluster.check` to a simulated run while it executes."""

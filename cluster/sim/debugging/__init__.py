@@ -1,0 +1,1 @@
+"""Connects a simulated run to `cluster.debugger`, and adds branches to it. Start with `debugger`."""

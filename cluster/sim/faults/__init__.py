@@ -1,0 +1,1 @@
+"""Draws a run's schedule of faults, and applies faults and settings to the simulated cluster."""

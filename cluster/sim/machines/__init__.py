@@ -1,0 +1,1 @@
+"""The simulated machines, with their disks and the links between them."""

@@ -1,0 +1,1 @@
+"""Shrinks a failing run, and saves it as a repro or a recording."""

@@ -1,0 +1,1 @@
+"""The simulated clients, which load the cluster and record their history."""

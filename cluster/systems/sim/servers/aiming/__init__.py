@@ -1,0 +1,1 @@
+"""Aims a fault at a moment of the run: a file operation, an acknowledgement, a milestone or a request."""

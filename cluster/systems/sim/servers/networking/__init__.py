@@ -1,0 +1,1 @@
+"""The simulated TCP and UDP between servers. Start with `network`."""

@@ -1,0 +1,1 @@
+"""Divides a recording into chapters, for the progress bar of its replay."""

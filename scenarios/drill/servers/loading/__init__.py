@@ -1,0 +1,1 @@
+"""Loads a server drill from its server file and its causes file. Start with `definition`."""

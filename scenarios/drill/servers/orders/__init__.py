@@ -1,0 +1,1 @@
+"""faultline's own application, which takes orders, and its customers. Start with `application`."""

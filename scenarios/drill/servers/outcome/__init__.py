@@ -1,0 +1,1 @@
+"""Measures how a server drill ended. `scenarios.drill.scoring` turns these facts into points."""

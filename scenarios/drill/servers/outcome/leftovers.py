@@ -1,0 +1,92 @@
+"""Finds what the trainee has left changed in the application and the servers' roles, and which changes were needless.
+
+Invariant: only a cause with a `relevant` list can charge, and only for a release, an app setting or the primary.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from cluster.lab.session.commander import LabCommander
+from cluster.telemetry.queries.roster import find_running_leader
+from cluster.text.phrases import join_words
+from scenarios.drill.engine.server_outcome import Leftover
+from scenarios.drill.servers.loading.causes_file import PRIMARY
+from scenarios.drill.servers.orders.deployment import SETTINGS, Deployment
+
+
+class LeftoverFinder:
+    """Compares the end of a drill with its start. Create it just before the injection."""
+
+    def __init__(self, lab: LabCommander, deployment: Deployment | None, relevant: Collection[str] | None) -> None:
+        self._lab = lab
+        self._is_application = deployment is None
+        self._deployment = deployment or Deployment(())  # a team's own application has none that could change
+        self._relevant = relevant
+        self._primary = find_running_leader(lab.view)
+        self.excuse_changes()
+
+    def excuse_changes(self) -> None:
+        """Attribute the application's present state, and the servers that are down, to the cause."""
+        self._release = self._deployment.running
+        self._settings = self._deployment.settings
+        self._down = self._list_down()
+
+    def find(self, wiped: Collection[str], *, was_disturbed: bool) -> list[Leftover]:
+        """List the changes. `was_disturbed` says that something other than the trainee may have moved the primary."""
+        return [
+            *self._compare_releases(),
+            *self._compare_settings(),
+            *self._compare_primaries(was_disturbed=was_disturbed),
+            *(Leftover("server", f"{name} was wiped") for name in sorted(wiped)),
+            *(Leftover("server", f"{name} is still stopped") for name in sorted(self._list_down() - self._down)),
+        ]
+
+    def _is_needless(self, name: str) -> bool:
+        return self._relevant is not None and name not in self._relevant
+
+    def _compare_releases(self) -> Iterator[Leftover]:
+        versions = [release.version for release in self._deployment.releases]
+        running, latest = (versions.index(release.version) for release in (self._deployment.running, self._release))
+        undone = versions[running + 1 : latest + 1]
+        # A release builds on the one before it, so those after a guilty one have to go with it.
+        count = next((index for index, version in enumerate(undone) if not self._is_needless(version)), len(undone))
+        if innocent := undone[:count]:
+            verbs = "was innocent, and is" if len(innocent) == 1 else "were innocent, and are"
+            yield Leftover("release", f"app {join_words(innocent)} {verbs} still rolled back", is_charged=True)
+        if others := undone[count:]:
+            yield Leftover("release", f"app {join_words(others)} {'is' if len(others) == 1 else 'are'} rolled back")
+
+    def _compare_settings(self) -> Iterator[Leftover]:
+        deployment = self._deployment
+        changed = {
+            name: f"{name} {SETTINGS[name].format(value)} (was {SETTINGS[name].format(self._settings[name])})"
+            for name, value in deployment.settings.items()
+            if value not in (self._settings[name], deployment.released_settings[name])
+        }
+        if needless := [text for name, text in changed.items() if self._is_needless(name)]:
+            yield Leftover("setting", f"app still has {join_words(needless)}, unrelated to the cause", is_charged=True)
+        if others := [text for name, text in changed.items() if not self._is_needless(name)]:
+            yield Leftover("setting", f"app has {join_words(others)}")
+
+    def _compare_primaries(self, *, was_disturbed: bool) -> Iterator[Leftover]:
+        assert self._lab.view.lab is not None
+        names = {server.node: server.name for server in self._lab.view.lab.servers}
+        primary = find_running_leader(self._lab.view)
+        if primary is None or self._primary in (None, primary):
+            return
+        move = f"from {names[self._primary]} to {names[primary]}"
+        if self._is_needless(PRIMARY) and not was_disturbed:
+            yield Leftover("primary", f"the primary was moved {move}, which the repair did not need", is_charged=True)
+        else:
+            yield Leftover("primary", f"the primary moved {move}")
+
+    def _list_down(self) -> set[str]:
+        view = self._lab.view
+        assert view.lab is not None
+        down = [server for server in view.lab.servers if view.nodes[server.node].process == "down"]
+        if self._is_application:  # the incident's errors can end a program at any time, which is no one's change
+            faults = (active.fault for active in view.faults.values())
+            stopped = {node for fault in faults if fault.kind in ("stop", "crash") for node in fault.targets}
+            down = [server for server in down if server.node in stopped]
+        return {server.name for server in down}

@@ -1,0 +1,1 @@
+"""Draws the lanes of the timeline pane, and their time axis."""

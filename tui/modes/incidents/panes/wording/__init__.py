@@ -1,0 +1,1 @@
+"""Describes an incident's faults, progress, impact and result in words."""

@@ -1,0 +1,1 @@
+"""The help screen, with its entries and their layout."""

@@ -1,0 +1,1 @@
+"""Turns keys, clicks and typed text into actions. Start with `keyboard`."""

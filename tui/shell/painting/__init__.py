@@ -1,0 +1,1 @@
+"""Decides when the screen is repainted, and paints its panes, its footer and its toasts."""
