@@ -5,13 +5,14 @@ How a line gets onto the screen, with "1.6 s  n0 loses power" as the example:
 1. The run emits `FaultBegan` and `CrashObserved`, and `records` keeps them with the history. `legacy` reads the same
    facts from the text of older recordings.
 2. `proofs` describes the operations or states that violate a check: the *proof*. `processes` does so for exits,
-   and `requests` for an application's check. `checks` and `driver_stops` add what else can explain such a check.
+   and the package `applications` for an application's check, with what else can explain such a check.
 3. `context` replays the events, and makes a line of each fault and restart. `roles` does so for roles and states.
 4. `suspects` rates each fault against the proof. This one destroyed data of n0 after n0 had acknowledged the write.
-5. `builder` selects the best-rated lines, counts the others, and marks the causes that reruns have found. `milestones`
-   adds the rare states that the accused server has logged.
+5. `selection` chooses the best-rated faults, and `role_choice` the roles. `builder` orders their lines, `fault_lines`
+   marks the causes that reruns have found, and `remarks` counts what is left out. `milestones` adds the rare states
+   that the accused server has logged.
 6. `layout` formats the `FailureStory` (see `model`) for the terminal and `why violation`. The page and the debugger
-   draw it themselves, and `steps` finds the debugger's step for each line.
+   draw it themselves, and `cluster.debugger.systems.steps` finds the debugger's step for each line.
 
 `cluster.telemetry.run_story` is different: it lists every action of a run with its effects, while the run continues.
 

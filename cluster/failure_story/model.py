@@ -68,3 +68,8 @@ class FailureStory(msgspec.Struct, frozen=True):
             for each in self.lines
         ]
         return {"headline": self.headline, "lines": lines, "remark": self.remark}
+
+
+def order_line(line: StoryLine) -> tuple[Micros, bool, int, int]:
+    """Within one instant, a server can be killed, lose data, restart and be killed again, by the next fault."""
+    return line.at_us, not line.fault, line.fault, {"request": -1, "disk": 1, "repair": 2}.get(line.kind, 0)

@@ -8,6 +8,7 @@ import pytest
 
 from scenarios.catalog import load_incident
 from scenarios.drill.engine import journal as journal_module
+from scenarios.drill.engine import script_player
 from scenarios.drill.engine import session as session_module
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.driver import APPLIES_NEXT_BATCH, DeferredEffect
@@ -39,6 +40,7 @@ def _virtual_clock(monkeypatch):
     clock = SimpleNamespace(monotonic=lambda: asyncio.get_running_loop().time())
     monkeypatch.setattr(journal_module, "time", clock)
     monkeypatch.setattr(session_module, "time", clock)
+    monkeypatch.setattr(script_player, "time", clock)
     monkeypatch.setattr(LoadSamples, "collect", lambda *arguments, **options: asyncio.Event().wait())
 
 

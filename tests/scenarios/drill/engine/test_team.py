@@ -15,7 +15,7 @@ from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.factory import plan_drill
 from scenarios.drill.engine.instructor import COMMANDS_MAX, Instructor
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.engine.session import MEMBER_ACTIONS_MAX
+from scenarios.drill.engine.member_limits import MEMBER_ACTIONS_MAX
 from scenarios.drill.engine.team import MEMBERS_MAX, NAME_CHARS_MAX, RESPONDERS_MAX, Member, NotPermitted, Role, Team
 from scenarios.drill.trainee.actions import TEXT_CHARS_MAX, DrillAction, Verb, parse_action
 from scenarios.drill.trainee.console import ALREADY_ACKNOWLEDGED

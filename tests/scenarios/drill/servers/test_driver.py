@@ -2,6 +2,7 @@
 
 import asyncio
 from itertools import count
+from math import inf
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
@@ -13,15 +14,43 @@ from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.server_outcome import DataLoss, Outage, TrialResult
 from scenarios.drill.servers import driver
+from scenarios.drill.servers.comparison.recorder import Report
 from scenarios.drill.servers.loading.causes_file import HealthCheck, Trial, read_causes_file
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.orders import order_traffic
 from scenarios.drill.servers.orders.application import Request
-from scenarios.drill.servers.outcome import inspection
+from scenarios.drill.servers.outcome import final_checks, inspection
 from scenarios.drill.servers.shell.shells import ScriptResult
 from tests.scenarios.drill.servers.files import write_drill
 
 BATCH_S = 10
+
+
+class ScriptedIncident:
+    """Begins a second into its batch, and leaves nothing changed."""
+
+    def __init__(self, drill, get_batch_start_s):
+        self.drill = drill
+        self._get_batch_start_s = get_batch_start_s
+        self.injection_s = inf, inf
+        self.is_injected = False
+        self.check_exit_code = 0
+        self.run_script = AsyncMock(return_value=ScriptResult(0, []))
+        self.recorder = SimpleNamespace(compare=AsyncMock(return_value=Report()))
+
+    async def inject(self, has_trainee_acted):
+        self.triggered_s = self._get_batch_start_s() + 1
+        self.injection_s = self.triggered_s, self.triggered_s + 1
+        self.is_injected = True
+
+    async def check_cause(self):
+        return ScriptResult(self.check_exit_code, [])
+
+    def excuse_stopped_servers(self):
+        pass
+
+    def find_leftovers(self, *, was_disturbed):
+        return []
 
 
 class ScriptedDriver(driver.ServerDriver):
@@ -49,13 +78,12 @@ class ScriptedDriver(driver.ServerDriver):
         journal = Journal(print)
         journal.now_s = lambda: self.now_s
         super().__init__(drill, BATCH_S, journal)
-        self.now_s = self.check_exit_code = 0
+        self.now_s = 0
         self._ledger = self._traffic._ledger
         self._lab = SimpleNamespace(view=SimpleNamespace(lab=no_servers, nodes={}))
-        self._operations = SimpleNamespace(stopped=set())
+        self._incident = ScriptedIncident(drill, lambda: self._observer.began_s)
         self._observer = ServerObserver(folder, pytest.fail)
         self._traffic._application = SimpleNamespace(audit=audit or self._audit, is_up=True, find_risk=lambda: "")
-        self._find_leftovers = AsyncMock(return_value=())
         self._tasks = asyncio.get_running_loop()
         for order in (1, 2, 3):
             self._ledger.record_write(order, 1, 2)
@@ -63,13 +91,6 @@ class ScriptedDriver(driver.ServerDriver):
     async def _audit(self):
         for order in (1, 2):
             self._ledger.record_read(order, self.now_s, self.now_s, is_present=order == 1)
-
-    async def _inject_cause(self):
-        self._injection_s = self._observer.began_s + 1, self._observer.began_s + 2
-        self._triggered_s = self._injection_s[0]
-
-    async def check_cause(self):
-        return ScriptResult(self.check_exit_code, [])
 
     async def run_until(self, ended_s, failed_s=(), *, total=100, affected=True):
         """Run a batch of `total` requests, of which one fails at each time in `failed_s`."""
@@ -151,7 +172,7 @@ async def test_unmitigated_violations_extend_the_initial_rate_to_a_whole_batch(t
 @pytest.mark.parametrize(("affected", "exit_code", "is_gone"), [(True, 0, True), (True, 1, False), (False, 0, None)])
 async def test_outcome_has_the_outages_the_audit_and_the_check_of_the_cause(tmp_path, affected, exit_code, is_gone):
     drill = ScriptedDriver(tmp_path)
-    drill.check_exit_code = exit_code
+    drill._incident.check_exit_code = exit_code
     await drill.run_until(10, [9], affected=affected)
     await drill.run_until(20, [11], affected=affected)
     await drill.conclude()
@@ -184,7 +205,7 @@ async def test_health_check_that_the_cause_waives_is_no_damage(tmp_path, monkeyp
     failing = HealthCheck(problem="It fails", check="false")
     drill._drill.file = replace(drill._drill.file, health={"waived": failing, "required": failing})
     drill._drill.cause = replace(drill._drill.cause, waives=("waived",))
-    drill._run_cause_script = AsyncMock(return_value=ScriptResult(1, []))
+    drill._incident.run_script = AsyncMock(return_value=ScriptResult(1, []))
     await drill.run_until(10)
     await drill.conclude()
     assert [damage.check for damage in drill.outcome.inspection.damage] == ["required"]
@@ -205,8 +226,8 @@ async def test_cause_is_gone_only_if_its_check_and_its_trial_pass(
 ):
     drill = ScriptedDriver(tmp_path)
     drill._drill.cause = replace(drill.cause, trial=Trial(trigger="a stall", script="true"))
-    drill.check_exit_code = check_exit_code
-    drill.run_trial = AsyncMock(return_value=TrialResult(trigger="a stall", verdict=verdict, finding=""))
+    drill._incident.check_exit_code = check_exit_code
+    drill._final_checks.run_trial = AsyncMock(return_value=TrialResult(trigger="a stall", verdict=verdict, finding=""))
     await drill.run_until(10)
     await drill.conclude(inspects=inspects)
     assert drill.outcome.is_cause_gone is is_gone
@@ -258,6 +279,6 @@ async def test_trial_of_the_final_checks_counts_down(tmp_path, monkeypatch):
             servers.now_s = now_s
             steps.append(servers.final_step.removeprefix("trying the repair against "))
 
-    monkeypatch.setattr(driver, "run_trial", run_trial)
+    monkeypatch.setattr(final_checks, "run_trial", run_trial)
     await servers.run_trial()
     assert steps == ["a restart (up to 150 s)", "a restart (up to 50 s)", "a restart"]

@@ -83,7 +83,7 @@ async def test_one_way_rule_is_found_from_the_servers_and_deleted(tmp_path):
             "deleted rule 1; deleted rule 2; no rules: all traffic is allowed",
         )
         assert await run("on copy redis-cli ping") == (0, "PONG")
-        assert (await driver._run_cause_script("fault latency copy '>' cache 5ms")).exit_code == 0
+        assert (await driver._incident.run_script("fault latency copy '>' cache 5ms")).exit_code == 0
         assert await run("firewall") == (0, "RULE ACTION FROM TO; 3 DELAY copy cache")
 
 

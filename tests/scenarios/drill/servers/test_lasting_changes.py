@@ -78,9 +78,9 @@ async def test_reading_changes_nothing_and_each_harmful_command_is_listed(system
         await driver.run_batch(Batch(1, 0, True))
         for diagnostic in driver.cause.diagnostics:
             await driver.run_command(diagnostic.command)
-        assert await driver._recorder.compare() == ((), (), ())
+        assert await driver._incident.recorder.compare() == ((), (), ())
         assert (await driver.run_command(" && ".join(harm))).exit_code == 0
-        report = await driver._recorder.compare()
+        report = await driver._incident.recorder.compare()
     assert sorted(report.changes) == sorted(filter(None, harm.values()))
     assert (report.reverted, report.caveats) == ((), ())
 
@@ -92,10 +92,12 @@ async def test_restart_of_the_servers_changes_nothing(system, monkeypatch):
     cause, _ = HARM[system]
     driver = ServerDriver(load_server_drill(system, 1, cause), 0, Journal(print))
     async with driver.start():
-        await driver._recorder.record_injection(lambda: False)  # without the cause, which a restart might revert
+        await driver._incident.recorder.record_injection(
+            lambda: False
+        )  # without the cause, which a restart might revert
         group = "etcd" if system == "etcd" else "db"
         assert (await driver.run_command(f"restart {group}")).exit_code == 0
         requests = driver._observer.requests
         count = len(requests)
         await driver._lab.wait_until(lambda: sum(not each.has_failed for each in requests[count:]) >= 20, None)
-        assert await driver._recorder.compare() == ((), (), ())
+        assert await driver._incident.recorder.compare() == ((), (), ())

@@ -40,7 +40,7 @@ async def test_script_reports_standard_commands_and_stores_released_verbs() -> N
     script = parse_drill_script("acknowledge\nmitigate fencing on\nstatus\nresolve", "script", CARD, PLAN.choices)
     shift = FakeSession(CARD, PLAN, script, listener=reported.append)
     shift.journal.page(ALERT)
-    await shift._run_script()
+    await shift._player.perform_timed(lambda: shift.scale)
     assert [text.split()[0] for text in reported if text != shift.status] == ["PAGE", "ack", "mitigate", "resolve"]
     assert shift.status in reported
     assert [done.action.verb for done in shift.actions] == ["take", "set", "over"]
@@ -76,7 +76,7 @@ async def test_script_that_acknowledges_twice_continues_and_keeps_its_score(monk
     session = FakeSession(CARD, PLAN, script, listener=reported.append)
     monkeypatch.setattr(session.journal, "now_s", lambda: 1.0)
     session.journal.page(ALERT)
-    await session._run_script()
+    await session._player.perform_timed(lambda: session.scale)
     assert ALREADY_ACKNOWLEDGED in reported
     assert [record.action.verb for record in session.actions] == ["take", "set"]
 

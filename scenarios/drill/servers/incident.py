@@ -1,0 +1,201 @@
+"""`Incident`: injects the cause of a server drill, waits for its page, and finds what has changed since."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Callable, Coroutine
+from contextlib import nullcontext
+from math import inf
+from typing import Any
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.text.escaping import escape_line
+from scenarios.drill.engine.journal import Journal
+from scenarios.drill.engine.server_outcome import Leftover
+from scenarios.drill.servers.changes import CHANGE_GAP_S, plan_changes
+from scenarios.drill.servers.comparison.recorder import StateRecorder, list_scripts
+from scenarios.drill.servers.loading.causes_file import HealthCheck
+from scenarios.drill.servers.outcome import measurements
+from scenarios.drill.servers.outcome.inspection import find_damage
+from scenarios.drill.servers.outcome.leftovers import LeftoverFinder
+from scenarios.drill.servers.shell import shells
+from scenarios.drill.servers.shell.operations import Operations
+from scenarios.drill.servers.traffic import Connection, Traffic
+
+PAGE_TIMEOUT_S = 60
+LOG_DELAY_S = 0.5  # a server may log the injection's last command a moment after responding to it
+
+
+Spawn = Callable[[Coroutine[Any, Any, None]], object]
+
+
+class Incident:
+    """The cause in a running lab.
+
+    Args:
+        spawn: Runs a coroutine until the drill's last batch has ended.
+        log_change: Adds an entry to the change log that the trainee sees.
+
+    Attributes:
+        injection_s: When the injection began and ended; infinite until then.
+        triggered_s: Later than the injection's start if an innocent release comes first.
+    """
+
+    def __init__(
+        self,
+        connection: Connection,
+        journal: Journal,
+        traffic: Traffic,
+        operations: Operations,
+        spawn: Spawn,
+        log_change: Callable[[str], None],
+    ) -> None:
+        self._lab = connection.lab
+        self._workbench = bench = connection.workbench
+        self._observer = connection.observer
+        self._monitor = connection.monitor
+        self._journal = journal
+        self._traffic = traffic
+        self._operations = operations
+        self._spawn = spawn
+        self._log_change = log_change
+        self.drill = bench.drill
+        self.run_script = bench.run_script
+        self.recorder = StateRecorder(self.drill.file, bench.run_script, bench.run_dir, bench.passwords)
+        self.injection_s = (inf, inf)
+        self.triggered_s = inf
+        self._surviving_servers: set[str] = set()  # those that the injection left running, and that are still needed
+
+    @property
+    def is_injected(self) -> bool:
+        return self.injection_s[1] < inf
+
+    async def prove_health(self) -> None:
+        """Raise `EnvironmentFailed` if a health check, a probe or a listing fails on the new cluster."""
+        file = self.drill.file
+        checks = {f"health.{name}": health for name, health in file.health.items()}
+        checks |= {f"alert.{name}": HealthCheck(problem="", check=alert.probe) for name, alert in file.alert.items()}
+        checks |= {key: HealthCheck(problem="", check=script) for key, script in list_scripts(file).items()}
+        for damage in await find_damage(checks, self.run_script):
+            raise EnvironmentFailed(f"{damage.check} fails before the incident: {damage.evidence}")
+
+    async def prepare(self) -> None:
+        if self.drill.cause.prepare:
+            await self._run_hidden("prepare", self.drill.cause.prepare)
+        await self.recorder.record_start()
+
+    async def inject(self, has_trainee_acted: Callable[[], bool]) -> None:
+        """Return once the cause has paged, or raise `EnvironmentFailed`."""
+        cause = self.drill.cause
+        began_s = self.triggered_s = self._journal.now_s()
+        self.injection_s = began_s, inf
+        self._traffic.begin_injection(began_s)
+        self._leftover_finder = LeftoverFinder(self._lab, self._traffic.deployment, cause.relevant)
+        await self._run_hidden("inject", cause.inject)
+        self._leftover_finder.excuse_changes()
+        self._operations.wiped.clear()
+        self._spawn(self.recorder.record_injection(has_trainee_acted))
+        self.injection_s = began_s, self._journal.now_s()
+        self._traffic.end_injection(self.injection_s[1])
+        self._surviving_servers = {server.node for server in self.drill.servers.servers}
+        self.excuse_stopped_servers()
+        if cause.alert:
+            self._start_probe(cause.alert)
+        await self._wait_for_page(cause.alert)
+        self._spawn(self._traffic.follow_incident(self._journal.now_s(), self.check_cause))
+        for name in self.drill.file.alert:
+            if name != cause.alert:  # only now, because a script's times count from the first page
+                self._start_probe(name)
+
+    async def _wait_for_page(self, expected: str) -> None:
+        def has_paged() -> bool:
+            return any(expected in ("", alert.name) for alert in self._journal.alerts)
+
+        try:
+            await self._lab.wait_until(has_paged, PAGE_TIMEOUT_S)
+        except TimeoutError:
+            page = f"{expected} page".strip()
+            reason = f"cause.{self.drill.cause_name}.inject caused no {page} within {PAGE_TIMEOUT_S} s"
+            raise EnvironmentFailed(reason) from None
+
+    async def check_cause(self) -> shells.ScriptResult:
+        return await self.run_script(self.drill.cause.check)
+
+    async def _run_hidden(self, key: str, script: str) -> None:
+        """Run a script of the cause. Withhold the log lines that would reveal the script."""
+        self._observer.hidden = self.drill.cause.hide
+        deployment = self._traffic.deployment
+        with nullcontext() if deployment is None else deployment.excuse_changes():
+            if key == "inject":
+                await self._roll_out_changes()
+            result = await self.run_script(script)
+        if result.exit_code:
+            raise EnvironmentFailed(escape_line(f"cause.{self.drill.cause_name}.{key} failed: {result.describe()}"))
+        await asyncio.sleep(LOG_DELAY_S)
+        self._observer.read_logs(self._lab.view, self._journal.now_s())
+        self._observer.hidden = ""
+
+    def _start_probe(self, name: str) -> None:
+        def add_result(result: shells.ScriptResult) -> None:
+            result = self._workbench.mask(result)
+            at_s = self._journal.now_s()
+            self._monitor.add_probe(name, at_s, result.finding)
+            if result.finding:
+                self._observer.add_event(measurements.ALERT_LOG, at_s, "WARN", f"{name}: {result.finding}", name)
+
+        script = self._workbench.add_prelude(self.drill.file.alert[name].probe)
+        self._spawn(shells.repeat_script(self._workbench.run_dir, script, add_result))
+
+    # ---- the change log
+
+    async def log_earlier_changes(self, baseline_s: float, *, is_short: bool) -> None:
+        """Spread the harmless changes that precede the trigger over the baseline."""
+        texts = plan_changes(self.drill).earlier
+        rng = random.Random(f"{self.drill.seed}/change times")
+        share_s = baseline_s / max(1, len(texts))
+        margin = 0.3 if is_short else 0.1  # not at the edges, where two changes would share a time
+        for text in texts:
+            wait_s = rng.uniform(margin, 1 - margin) * share_s
+            await asyncio.sleep(wait_s)
+            self._log_change(text)
+            await asyncio.sleep(share_s - wait_s)
+
+    async def _roll_out_changes(self) -> None:
+        """Deploy the cause's releases and log its change, one at a time. The remaining harmless changes follow."""
+        plan = plan_changes(self.drill)
+        releases = {release.change: release for release in self.drill.cause.releases}
+        for index, text in enumerate(plan.own):
+            await asyncio.sleep(CHANGE_GAP_S if index else 0)
+            if text == self.drill.cause.change or not index:
+                self.triggered_s = self._journal.now_s()
+            self._log_change(text)
+            if text in releases:
+                assert self._traffic.deployment is not None
+                self._traffic.deployment.deploy(releases[text])
+        self._spawn(self._log_later_changes(plan.later))
+
+    async def _log_later_changes(self, texts: list[str]) -> None:
+        for text in texts:
+            await asyncio.sleep(CHANGE_GAP_S)
+            self._log_change(text)
+
+    # ---- what has changed since the injection
+
+    def _list_stopped_servers(self) -> set[str]:
+        nodes = self._lab.view.nodes
+        return {each.node for each in self.drill.serving if nodes[each.node].process != "up"}
+
+    @property
+    def has_trainee_stopped_a_server(self) -> bool:
+        # A server that the cause killed may die of it again, so it counts only if a command stopped it.
+        return bool(self._list_stopped_servers() & (self._surviving_servers | self._operations.stopped))
+
+    def excuse_stopped_servers(self) -> None:
+        """Do not blame later failures on the servers that are down now."""
+        self._surviving_servers -= self._list_stopped_servers()
+        self._operations.stopped.clear()
+
+    def find_leftovers(self, *, was_disturbed: bool) -> list[Leftover]:
+        """Return the changes to the application and to the servers' roles. `recorder` finds the others."""
+        return self._leftover_finder.find(self._operations.wiped, was_disturbed=was_disturbed)
