@@ -55,6 +55,7 @@ class Baseline(msgspec.Struct, frozen=True, kw_only=True):
         customer_path: The tables whose programs a driver's request can reach, and those of the drivers.
         slowest_s: The longest latency of each kind.
         usual_errors: The statuses, such as 404, that a route returns without any fault.
+        redirecting_routes: Those that redirect without any fault, as after a form's `POST`.
         background: The rate of each kind of write that the programs outside the customer path send steadily.
     """
 
@@ -63,6 +64,7 @@ class Baseline(msgspec.Struct, frozen=True, kw_only=True):
     customer_path: frozenset[str]
     slowest_s: dict[Kind, float]
     usual_errors: frozenset[tuple[Route, str]]
+    redirecting_routes: frozenset[Route]
     background: dict[Kind, float]
     tables: tuple[TableUsage, ...]
 
@@ -84,8 +86,11 @@ class Baseline(msgspec.Struct, frozen=True, kw_only=True):
     def find_timeout_s(self, kind: Kind) -> float:
         return max(_TIMEOUT_MIN_S, 2 * self.find_latency_max_s(kind))
 
-    def is_unusual_error(self, call: Call) -> bool:
-        return bool(call.error) and (call.route, call.status) not in self.usual_errors
+    def find_unusual_error(self, call: Call) -> str:
+        """Return the call's error, or "" if it has none, or one that its route also returns without any fault."""
+        if call.is_redirect and call.route not in self.redirecting_routes:  # to a login or a maintenance page
+            return call.record.result
+        return "" if (call.route, call.status) in self.usual_errors else call.error
 
 
 def measure_baseline(calls: Sequence[Call], drivers: Collection[str], began_s: float, ended_s: float) -> Baseline:
@@ -109,6 +114,7 @@ def measure_baseline(calls: Sequence[Call], drivers: Collection[str], began_s: f
         customer_path=frozenset(path),
         slowest_s={kind: max(call.latency_s for call in own) for kind, own in by_kind.items()},
         usual_errors=frozenset((call.route, call.status) for call in calls if call.error and not call.is_failure),
+        redirecting_routes=frozenset(call.route for call in calls if call.is_redirect),
         background=background,
         tables=_list_tables(calls, period),
     )

@@ -18,6 +18,8 @@ from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
 
 NO_RESPONSE = "no response"
 _HTTP_STATUS = re.compile(r"[1-5][0-9]{2}\b")
+_HTTP_REQUEST = re.compile(r"[A-Z]+ /")
+_REDIRECTS = ("301", "302", "303", "307", "308")  # 304 only says that the caller's copy is current
 _VALUE = re.compile(r"""\d+|"[^"]*"|'[^']*'""")
 _STATUS_CHARS_MAX = 40  # the rest of an error often quotes values
 
@@ -61,6 +63,14 @@ class Call(NamedTuple):
     @property
     def has_written(self) -> bool:
         return self.record.may_write and not self.record.is_empty and not self.error
+
+    @property
+    def is_redirect(self) -> bool:
+        return (
+            self.has_response
+            and bool(_HTTP_REQUEST.match(self.record.shape))
+            and self.record.result.startswith(_REDIRECTS)
+        )
 
     @property
     def status(self) -> str:

@@ -37,6 +37,7 @@ BASELINE_MAX_S = 20.0  # for drivers that send few requests
 PAGE_TIMEOUT_S = 15.0  # the slowest alert, for background work, needs up to 9 s
 _WARMUP_S = 1.0  # a program's first requests load its code, and fill its pools
 _REQUESTS_MIN = 12
+_HANG_MIN_S = 4.0  # a drill gives up on a call after this long
 _CALM_S = 1.0
 _CALM_TIMEOUT_S = 30.0
 
@@ -107,7 +108,8 @@ async def _survey(lab: LabCommander, file: ServerFile) -> Baseline:
                 lambda: len(requests) >= _REQUESTS_MIN or _find_ended(lab, file), BASELINE_MAX_S - BASELINE_S
             )
     lab.listeners.remove(add_calls)
-    if problem := _find_ended(lab, file) or _judge_requests(requests):
+    hung = [call for call in log.expire(lambda kind: _HANG_MIN_S) if call.route.caller in drivers]
+    if problem := _find_ended(lab, file) or _describe_hang(hung, requests) or _judge_requests(requests):
         raise UsageError(escape_line(f"{file.path}: {problem}"))
     baseline = measure_baseline(calls, drivers, began_s, time.monotonic())
     if not any(usage.is_steady for usage in baseline.customer_routes.values()):
@@ -125,8 +127,16 @@ def _find_ended(lab: LabCommander, file: ServerFile) -> str:
                 continue
             if server.is_driver and exit.exit_code == 0:
                 return f'{server.name} has finished, but customers must keep coming; set on_exit = "restart" for it'
-            last_words = exit.log_tail[-1] if exit.log_tail else exit.description
-            return f"{server.name} exits without any fault ({last_words}); fix that first"
+            details = ": ".join([exit.description, *exit.log_tail[-1:]])
+            return f"{server.name} exits without any fault ({details}); fix that first"
+    return ""
+
+
+def _describe_hang(hung: Sequence[Call], requests: Sequence[Call]) -> str:
+    """Describe a driver's call that has no response, unless others on its route got one, as beside a long poll."""
+    for call in hung:
+        if not any(other.route == call.route and other.sent_s > call.sent_s for other in requests):
+            return f"{call.route.target} hangs without any fault ({call.kind.label}: {call.error}); fix that first"
     return ""
 
 

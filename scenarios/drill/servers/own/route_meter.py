@@ -39,7 +39,7 @@ class RouteMeter:
 
     def add(self, call: Call) -> None:
         self._recent[call.route].append(call)
-        if call.route.caller in self._baseline.drivers and not self._baseline.is_unusual_error(call):
+        if call.route.caller in self._baseline.drivers and not self._baseline.find_unusual_error(call):
             self._served_s.append(call.ended_s)
         if call.has_written and call.kind in self._writes_s:
             self._writes_s[call.kind].append(call.ended_s)
@@ -56,14 +56,14 @@ class RouteMeter:
         usage = baseline.routes.get(route, _UNKNOWN_ROUTE)
         period_s = min(WINDOW_S, max(1.0, now_s - self._began_s))
         rate = len(calls) / period_s
-        failed = [call for call in calls if baseline.is_unusual_error(call)]
+        errors = list(filter(None, map(baseline.find_unusual_error, calls)))
         timed = [call for call in calls if not call.may_wait]
         slow = [call for call in timed if call.latency_s > baseline.find_latency_max_s(call.kind)]
         is_slow = len(slow) >= min(2, len(timed) / 2) > 0  # one slow call among many is a hiccup of the host
         is_low = usage.is_steady and period_s == WINDOW_S and rate < _LOW_SHARE * usage.rate
         symptom = self.describe_silence(route, now_s)
-        if failed and not symptom:
-            symptom = failed[-1].error.removeprefix("ERROR: ")  # the table has little room
+        if errors and not symptom:
+            symptom = errors[-1].removeprefix("ERROR: ")  # the table has little room
         elif is_slow and not symptom:
             symptom = f"slow: {max(slow, key=lambda call: call.latency_s).kind.label}"
         elif is_low and not symptom:
@@ -72,12 +72,12 @@ class RouteMeter:
             name=str(route),
             rate=rate,
             usual_rate=usage.rate,
-            error_percent=100 * len(failed) / len(calls) if calls else None,
+            error_percent=100 * len(errors) / len(calls) if calls else None,
             latency_s=measure_p99_s(calls),
             usual_latency_s=usage.latency_s,
             symptom=symptom,
             is_rate_unusual=is_low,
-            has_unusual_errors=bool(failed),
+            has_unusual_errors=bool(errors),
             is_latency_unusual=is_slow,
             is_waiting=self._find_waiting_since_s(route, now_s) is not None,
         )

@@ -155,7 +155,7 @@ class DriverTraffic:
             self._responded_s[route] = call.ended_s
         if self._on_request is None:
             return
-        error = call.error if self._baseline.is_unusual_error(call) else ""
+        error = self._baseline.find_unusual_error(call)
         latency_max_s = float("inf") if call.may_wait else self._baseline.find_latency_max_s(call.kind)
         request = Request(_OPERATION, 0, call.sent_s, call.ended_s, error, latency_max_s=latency_max_s)
         is_customers = route.caller in self._baseline.drivers

@@ -13,7 +13,7 @@ from scenarios.drill.servers.loading.definition import (
     write_causes,
 )
 from scenarios.drill.servers.own.calls import Kind, Route
-from scenarios.drill.servers.own.preparation import _judge_requests
+from scenarios.drill.servers.own.preparation import _describe_hang, _judge_requests
 from scenarios.drill.trainee.shell_effects import is_read_only
 from tests.programs import needs
 from tests.scenarios.drill.servers.own.applications import ORDER, STORE, build_baseline, build_call
@@ -101,6 +101,16 @@ def test_key_that_needs_the_orders_is_refused(store):
 def test_application_must_work_without_faults(errors, problem):
     found = _judge_requests([build_call(ORDER, 1, error=error) for error in errors])
     assert (bool(found), found[: len(problem)]) == (bool(problem), problem)
+
+
+@pytest.mark.parametrize(
+    ("answered_s", "problem"),
+    [(1, "web hangs without any fault (POST /orders: no response within 4 s); fix that first"), (3, "")],
+    ids=["the last request", "a long poll"],
+)
+def test_request_that_hangs_without_faults_is_named(answered_s, problem):
+    hung = build_call(ORDER, 2, error="no response within 4 s")
+    assert _describe_hang([hung], [build_call(ORDER, answered_s)]) == problem
 
 
 def test_successful_request_is_no_evidence(store):

@@ -56,10 +56,10 @@ class Watcher:
             self.send(RequestsLogged(0, tuple(records)))
             self.traffic._evaluate(self.now_s)
 
-    def _build(self, kind, latency_s=0.01, result=""):
+    def _build(self, kind, latency_s=0.01, result="", **fields):
         if latency_s is None:
             return build_record(kind, self.now_s)
-        return build_record(kind, self.now_s - latency_s, self.now_s, result)
+        return build_record(kind, self.now_s - latency_s, self.now_s, result, **fields)
 
     def list_symptoms(self):
         return {route.name: route.symptom for route in self.observer.measure_routes() if route.symptom}
@@ -138,6 +138,23 @@ def test_usual_errors_slow_kinds_and_blocking_reads_are_no_failures(watch):
     watcher.send(RequestsLogged(0, (build_record(TAKE, watcher.now_s),)))
     watcher.run(10, HEALTHY)
     assert (watcher.pages, watcher.list_symptoms()) == ([], {})
+
+
+@pytest.mark.parametrize(
+    ("kind", "usual", "result", "symptoms"),
+    [
+        (ORDER, "200 OK", "302 Found", {"buyer → web": "302 Found"}),
+        pytest.param(ORDER, "303 See Other", "302 Found", {}, id="a route that redirects anyway"),
+        pytest.param(ORDER, "200 OK", "304 Not Modified", {}, id="a current copy"),
+        pytest.param(ENQUEUE, "1", "302", {}, id="a length in Redis"),
+    ],
+)
+def test_new_redirect_is_a_failure(watch, kind, usual, result, symptoms):
+    call = build_call(kind, 1)._replace(record=build_record(kind, 1, 1.01, usual, is_error=False))
+    watcher = watch(build_baseline(call))
+    watcher.run(8, HEALTHY | {kind: {"result": result, "is_error": False}})
+    assert watcher.list_symptoms() == symptoms
+    assert [page.name for page in watcher.pages] == (["HighErrorRate"] if symptoms else [])
 
 
 def test_revised_record_counts_once(watch):
