@@ -16,8 +16,14 @@ from msgspec.structs import replace
 
 HOME_SCREEN = "live"
 
-# A span is a piece of text and its style name, such as "leader" or "dim" (see `tui.widgets.drawing.glyphs`).
-Span = tuple[str, str]
+
+class Span(NamedTuple):
+    """A piece of text and the name of its style, such as "leader" or "dim" (see `tui.widgets.drawing.glyphs`)."""
+
+    text: str
+    style: str = ""
+
+
 # One screen line. Rows are hashable, so that they can be cache keys.
 Row = tuple[Span, ...]
 # A screen line that is still being built.

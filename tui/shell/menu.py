@@ -14,7 +14,7 @@ from tui.shell.input.line_editor import LINE_CHARS_MAX, prompt_after_key
 from tui.shell.mode import View
 from tui.shell.overlays import Overlay
 from tui.shell.painting.painter import Painter
-from tui.state import Prompt, Row, UiState
+from tui.state import Prompt, Row, Span, UiState
 from tui.terminal.screen_capture import PrivateScreen
 from tui.widgets.drawing.spans import clip, fit, pad, window_around, wrap_to_rows
 from tui.widgets.rows import RowPane
@@ -129,25 +129,25 @@ class MenuScreen(Overlay, PrivateScreen):
 
     def render_header(self, ui: UiState) -> Row:
         if self._query:
-            return (("MENU  ", "title"), ("filter ", "dim"), (self._query, "accent"), (" ", "caret"))
-        return (("MENU  ", "title"), ("type to filter: drill, talk, server, incident, recent", "dim"))
+            return (Span("MENU  ", "title"), Span("filter ", "dim"), Span(self._query, "accent"), Span(" ", "caret"))
+        return (Span("MENU  ", "title"), Span("type to filter: drill, talk, server, incident, recent", "dim"))
 
     def render_footer(self, rows_below: int) -> Row:
         found, index = self._list_matches()
-        escape: Row = (("esc ", "key"), ("clear" if self._query else "back", "dim"))
+        escape: Row = (Span("esc ", "key"), Span("clear" if self._query else "back", "dim"))
         if self._is_standalone and not self._query:
-            escape = (("ctrl+c ", "key"), ("quit", "dim"))
+            escape = (Span("ctrl+c ", "key"), Span("quit", "dim"))
         if not found:
             return escape
-        start: Row = () if found[index].obstacle else (("enter ", "key"), ("start  ", "dim"))
+        start: Row = () if found[index].obstacle else (Span("enter ", "key"), Span("start  ", "dim"))
         position = "loading" if self._is_loading else f"{index + 1} of {len(found)}"
-        return (("↑↓ ", "key"), (f"{position}  ", "dim"), *start, *escape)
+        return (Span("↑↓ ", "key"), Span(f"{position}  ", "dim"), *start, *escape)
 
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         found, index = self._list_matches()
         self._visible = []
         if not found:
-            return [(("loading" if self._is_loading else "No match. Press esc to clear the filter.", "dim"),)]
+            return [(Span("loading" if self._is_loading else "No match. Press esc to clear the filter.", "dim"),)]
         height = self.query_one(RowPane).content_height
         details = _render_details(found[index], width)
         list_height = max(1, height - max(len(details), DETAIL_HEIGHT_MIN))
@@ -217,19 +217,19 @@ class MenuScreen(Overlay, PrivateScreen):
 
 def _render_line(line: MenuEntry | str, width: int, *, is_selected: bool) -> Row:
     if isinstance(line, str):
-        return ((line.upper(), "heading"),)
+        return (Span(line.upper(), "heading"),)
     style = "dim" if line.obstacle else "text"
-    note = ("unavailable", "warn") if line.obstacle else (line.duration, "dim")
-    name = (f"▸{line.name}", "title+selected") if is_selected else (f" {line.name}", style)
+    note = Span("unavailable", "warn") if line.obstacle else Span(line.duration, "dim")
+    name = Span(f"▸{line.name}", "title+selected") if is_selected else Span(f" {line.name}", style)
     spans = list(clip([name], NAME_WIDTH - 1))
     pad(spans, NAME_WIDTH)
-    spans = list(clip([*spans, (line.summary, style)], width - len(note[0]) - 1))
+    spans = list(clip([*spans, Span(line.summary, style)], width - len(note[0]) - 1))
     pad(spans, width - len(note[0]))
     return (*spans, note)
 
 
 def _render_details(entry: MenuEntry, width: int) -> list[Row]:
-    rows: list[Row] = [(("─" * width, "frame"),), *wrap_to_rows(entry.summary, width, "text")]
+    rows: list[Row] = [(Span("─" * width, "frame"),), *wrap_to_rows(entry.summary, width, "text")]
     rows += wrap_to_rows(entry.command, width, "accent", "$ ")
     if entry.obstacle:
         rows += wrap_to_rows(f"Unavailable: {entry.obstacle}", width, "warn", lines_max=6)

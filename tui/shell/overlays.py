@@ -22,7 +22,7 @@ from tui.shell.input.pasting import NO_FIELD, accept_paste
 from tui.shell.mode import View
 from tui.shell.painting.painter import Painter
 from tui.shell.screen import ModeScreen
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.drawing.spans import text_of
 from tui.widgets.rows import RowPane
@@ -93,14 +93,14 @@ class Overlay(CompleteFrames, ModalScreen[str]):
 
     def render_header(self, ui: UiState) -> Row:
         """Return the heading for the top border."""
-        return ((self.TITLE_TEXT, "title"),)
+        return (Span(self.TITLE_TEXT, "title"),)
 
     def render_footer(self, rows_below: int) -> Row:
         """Return the key hints for the bottom border."""
-        back: Row = (("esc ", "key"), ("back", "dim"))
+        back: Row = (Span("esc ", "key"), Span("back", "dim"))
         if not self._top and rows_below <= 0:
             return back
-        return (("↑↓ ", "key"), (f"{rows_below} more below   " if rows_below > 0 else "end   ", "dim"), *back)
+        return (Span("↑↓ ", "key"), Span(f"{rows_below} more below   " if rows_below > 0 else "end   ", "dim"), *back)
 
     def repaint(self, view: View, ui: UiState) -> int:
         """Paint the rows at the current scroll position. Return the number of changed lines."""
@@ -117,7 +117,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self._top = min(self._top, max(0, len(rows) - pane.content_height))
         foot = self.render_footer(len(rows) - self._top - pane.content_height)
         shown = rows[self._top : self._top + pane.content_height]
-        return pane.show([((" ", ""), *row) for row in shown], self.render_header(ui), foot, is_focused=True)
+        return pane.show([(Span(" "), *row) for row in shown], self.render_header(ui), foot, is_focused=True)
 
     def make_room_for_toasts(self, rows: int) -> None:
         """Keep the bottom border, which has the key hints, above the last `rows` rows of the screen."""

@@ -26,7 +26,7 @@ from tui.shell.mode import View
 from tui.shell.painting.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.painting.painter import Painter, Pane
 from tui.shell.painting.toasts import Toast, draw_toasts, measure_status_room, share_status_row
-from tui.state import ModeView, Row, UiState
+from tui.state import ModeView, Row, Span, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.borders import fill_to_width
 from tui.widgets.drawing.spans import width_of
@@ -181,7 +181,7 @@ class ModeScreen(CompleteFrames):
             if not widget.display or not widget.size.width:
                 continue
             lit = pane.name == focused
-            head: Row = ((pane.title, "title" if lit else "heading"),)
+            head: Row = (Span(pane.title, "title" if lit else "heading"),)
             head += self.title_suffix(pane.name, view, widget.content_width - HEADING_MARGIN_WIDTH - width_of(head))
             rows = self._painter.rows(pane.name, view, ui, widget.content_width, widget.content_height)
             changed += widget.show(rows, head, self.border_hint(pane.name, ui), lit)
@@ -245,8 +245,8 @@ class ModeScreen(CompleteFrames):
         if not self.single or not (ui.zoom or len(names) > 1):
             return ()
         key, effect = ("z ", "all panes") if ui.zoom else ("tab ", "next pane")
-        position: Row = ((f"pane {names.index(pane) + 1} of {len(names)}  ", "dim"),) if len(names) > 1 else ()
-        return (*position, (key, "key"), (effect, "dim"))
+        position: Row = (Span(f"pane {names.index(pane) + 1} of {len(names)}  ", "dim"),) if len(names) > 1 else ()
+        return (*position, Span(key, "key"), Span(effect, "dim"))
 
     def _paint_bars(self, view: View, ui: UiState, position: PlaybackProgress | None) -> int:
         """Paint the bars around the panes, and return the number of changed lines."""
@@ -292,7 +292,7 @@ class ModeScreen(CompleteFrames):
             return render_chapter_summary(position, ui, width)
         if ui.presenting:
             head = self.status_head(view, ui)
-            start: Row = (*head, ("  ", "")) if head else ()
+            start: Row = (*head, Span("  ")) if head else ()
             (keys,) = recent_key_rows(ui, max(0, width - width_of(start)))
             return [start + keys]
         return self.status(view, ui, width)
@@ -321,7 +321,7 @@ class ModeScreen(CompleteFrames):
 
 def _shade(rows: list[Row], width: int, height: int) -> list[Row]:
     padded = [*rows, *[()] * (height - len(rows))]
-    return [tuple((text, f"{style}+shaded") for text, style in fill_to_width(row, width)) for row in padded]
+    return [tuple(Span(text, f"{style}+shaded") for text, style in fill_to_width(row, width)) for row in padded]
 
 
 def _too_small_rows(width: int, height: int) -> list[Row]:
@@ -334,5 +334,5 @@ def _too_small_rows(width: int, height: int) -> list[Row]:
     )
     above = max(0, (height - len(lines)) // 2)
     styles = ("title", "text", "warn", "dim")
-    rows: list[Row] = [((line[:width].center(width), style),) for line, style in zip(lines, styles, strict=True)]
+    rows: list[Row] = [(Span(line[:width].center(width), style),) for line, style in zip(lines, styles, strict=True)]
     return [*([()] * above), *rows][: max(1, height)]

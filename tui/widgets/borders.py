@@ -10,7 +10,7 @@ from functools import lru_cache
 from rich.cells import cell_len
 
 from cluster.text.plaintext import mask_controls
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.drawing.glyphs import translate_if_ascii
 from tui.widgets.drawing.spans import first_cells, width_of
 
@@ -31,7 +31,7 @@ def make_row_printable(row: Row) -> Row:
     return (
         row
         if "".join([text for text, _ in row]).isprintable()
-        else tuple((make_printable(text), style) for text, style in row)
+        else tuple(Span(make_printable(text), style) for text, style in row)
     )
 
 
@@ -41,16 +41,16 @@ def fill_to_width(row: Row, width: int) -> Row:
     if missing == 0:
         return row
     if missing > 0:
-        return (*row, (" " * missing, ""))
-    kept: list[tuple[str, str]] = []
+        return (*row, Span(" " * missing))
+    kept: list[Span] = []
     left = width
     for text, style in row:
         prefix = first_cells(text, left)
-        kept.append((prefix, style))
+        kept.append(Span(prefix, style))
         left -= cell_len(prefix)
         if prefix != text:
             break
-    return (*kept, (" " * left, ""))
+    return (*kept, Span(" " * left))
 
 
 @lru_cache(maxsize=64)
@@ -59,14 +59,14 @@ def border_row(left_corner: str, right_corner: str, title: Row, footer: Row, wid
     available = width - 8
     title = _clip_with_ellipsis(make_row_printable(title), available)
     footer = _clip_with_ellipsis(make_row_printable(footer), available - width_of(title))
-    before: Row = (("─ ", style), *title, (" ", style)) if title else (("──", style),)
-    after: Row = ((" ", style), *footer, (" ─", style)) if footer else (("──", style),)
+    before: Row = (Span("─ ", style), *title, Span(" ", style)) if title else (Span("──", style),)
+    after: Row = (Span(" ", style), *footer, Span(" ─", style)) if footer else (Span("──", style),)
     line = width - 2 - width_of(before) - width_of(after)
-    return ((left_corner, style), *before, ("─" * max(0, line), style), *after, (right_corner, style))
+    return (Span(left_corner, style), *before, Span("─" * max(0, line), style), *after, Span(right_corner, style))
 
 
 def _clip_with_ellipsis(row: Row, max_width: int) -> Row:
     """Truncate a row with an ellipsis, so that a partial value is not mistaken for a complete one."""
     if width_of(row) <= max_width or max_width < 1:
         return row if max_width > 0 else ()
-    return (*fill_to_width(row, max_width - 1), ("…", "dim"))
+    return (*fill_to_width(row, max_width - 1), Span("…", "dim"))

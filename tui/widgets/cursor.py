@@ -38,7 +38,7 @@ class Cursor(NamedTuple):
             glyph = "▸"
         elif self.is_marked:
             glyph = "•"
-        return glyph, self.style_name("title")
+        return Span(glyph, self.style_name("title"))
 
 
 class NodeSelection(NamedTuple):

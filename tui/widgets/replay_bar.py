@@ -23,7 +23,7 @@ from tui.widgets.log_cells import term_mark, term_style
 
 # A mark whose column is taken moves right by at most this many columns.
 _MARK_SHIFT_MAX = 2
-_NEXT_CHAPTER_KEY_HINT: Row = (("   n ", "key"), (" ", ""))
+_NEXT_CHAPTER_KEY_HINT: Row = (Span("   n ", "key"), Span(" "))
 
 
 def render_timeline(position: PlaybackProgress, ui: UiState, width: int) -> list[Row]:
@@ -36,7 +36,7 @@ def render_timeline(position: PlaybackProgress, ui: UiState, width: int) -> list
     prefix = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
     times = f" {_format_position(position.at_us)} / {_format_position(position.length_us)} "
     bar_width = max(1, width - len(prefix) - len(times))
-    return [((prefix, "key"), *_timeline_spans(position, bar_width, ascii=ui.ascii), (times, "text"))]
+    return [(Span(prefix, "key"), *_timeline_spans(position, bar_width, ascii=ui.ascii), Span(times, "text"))]
 
 
 def _timeline_spans(position: PlaybackProgress, width: int, *, ascii: bool) -> list[Span]:
@@ -44,9 +44,10 @@ def _timeline_spans(position: PlaybackProgress, width: int, *, ascii: bool) -> l
     knob_column = _column_at(position.at_us, position.length_us, width)
     marks = _marks_by_column(position.outline, position.matches, position.length_us, width, ascii=ascii)
     cell_spans = [
-        marks.get(cell) or ((full, "accent") if cell < knob_column else (rest, "frame")) for cell in range(width)
+        marks.get(cell) or (Span(full, "accent") if cell < knob_column else Span(rest, "frame"))
+        for cell in range(width)
     ]
-    cell_spans[knob_column] = (knob, "marked")
+    cell_spans[knob_column] = Span(knob, "marked")
     return cell_spans
 
 
@@ -61,7 +62,7 @@ def _marks_by_column(
     """Map each marked column of the timeline to its glyph and style."""
     no_leader_glyph, chapter, violation_glyph = "%+x" if ascii else "▒┼✖"
     marked: dict[int, Span] = {
-        _column_at(at_us, length_us, width): (chapter, "title")
+        _column_at(at_us, length_us, width): Span(chapter, "title")
         for at_us in (matches.at_us if matches is not None else ())
     }
     # Of simultaneous marks, the chapter (the cause) sorts before the leader change.
@@ -87,17 +88,17 @@ def _marks_by_column(
             (cell for cell in range(start, min(width, start + _MARK_SHIFT_MAX + 1)) if cell not in marked), None
         )
         if free is not None:
-            marked[free] = (glyph, style)
+            marked[free] = Span(glyph, style)
     for leader_span, after in pairwise((*outline.leader_spans, None)):
         if leader_span is not None and not leader_span.term:
             until_us = after.at_us if after is not None else length_us
             for cell in range(_column_at(leader_span.at_us, length_us, width), _column_at(until_us, length_us, width)):
-                marked.setdefault(cell, (no_leader_glyph, "bad"))
+                marked.setdefault(cell, Span(no_leader_glyph, "bad"))
             begins = _column_at(leader_span.at_us, length_us, width)
             if not any(
                 marked.get(cell) == (no_leader_glyph, "bad") for cell in range(begins, begins + _MARK_SHIFT_MAX + 1)
             ):
-                marked[begins] = (no_leader_glyph, "bad")
+                marked[begins] = Span(no_leader_glyph, "bad")
     return marked
 
 
@@ -107,27 +108,27 @@ def render_chapter_summary(position: PlaybackProgress, ui: UiState, width: int) 
     If the user has stepped to a single event, describe that event instead.
     """
     chapters = position.outline.chapters
-    spans: list[Span] = [(f" {position.chapter} of {len(chapters)}  ", "key")]
+    spans: list[Span] = [Span(f" {position.chapter} of {len(chapters)}  ", "key")]
     if ui.filter:
         spans += [
-            ("filter ", "dim"),
-            (ui.filter, "accent"),
-            (_describe_match_count(position.matches), "dim"),
-            ("  ", ""),
+            Span("filter ", "dim"),
+            Span(ui.filter, "accent"),
+            Span(_describe_match_count(position.matches), "dim"),
+            Span("  "),
         ]
     if ui.status:
-        return [clip((*spans, (ui.status.text, "text")), width)]
+        return [clip((*spans, Span(ui.status.text, "text")), width)]
     current_statements = chapters[position.chapter - 1].descriptions if position.chapter else ()
     spans.append(
-        (_join_fitting(current_statements, width - width_of(spans)) or "; ".join(current_statements[:1]), "text")
+        Span(_join_fitting(current_statements, width - width_of(spans)) or "; ".join(current_statements[:1]), "text")
     )
     free_width = width - width_of(spans) - width_of(_NEXT_CHAPTER_KEY_HINT)
     if position.outline.is_uneventful:
-        spans.append(("   no faults were injected", "dim"))
+        spans.append(Span("   no faults were injected", "dim"))
     elif position.chapter < len(chapters) and (
         following := _join_fitting(chapters[position.chapter].descriptions, free_width)
     ):
-        spans += [*_NEXT_CHAPTER_KEY_HINT, (following, "dim")]
+        spans += [*_NEXT_CHAPTER_KEY_HINT, Span(following, "dim")]
     return [clip(spans, width)]
 
 

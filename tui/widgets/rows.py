@@ -27,7 +27,7 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.borders import border_row, fill_to_width, make_row_printable, to_ascii
 from tui.widgets.control_filter import ControlFilter
 from tui.widgets.selection import CellPosition, Selection
@@ -152,7 +152,7 @@ class RowPane(Widget):
 
     def _add_border(self, rows: list[Row], title: Row, footer: Row, is_focused: bool) -> list[Row]:
         style = "frame.lit" if is_focused else "frame"
-        edge = ("│", style)
+        edge = Span("│", style)
         width = self.outer_size.width
         available = self.content_height
         content_width = self.content_width

@@ -44,11 +44,11 @@ _SHOWN_STEPS_MIN = 3  # the fault, the reason and the harm never give up a row f
 _STYLES: Final = {"": "text", "harm": "bad", "down": "dead", "network": "cut", "failed": "warn", "log": "dim"}
 _MARKS: Final = {"harm": "✖ ", "good": "✓ ", "leader": "★ "}
 _LIFELINES: Final = {
-    "": ("│", "faint"),
-    "paused": ("█", "paused"),
-    "down": ("╎", "dead"),
-    "lease": ("▒", "leader"),
-    "finished": (" ", ""),
+    "": Span("│", "faint"),
+    "paused": Span("█", "paused"),
+    "down": Span("╎", "dead"),
+    "lease": Span("▒", "leader"),
+    "finished": Span(" "),
 }
 
 
@@ -116,7 +116,7 @@ def render_step_line(step: Step) -> Row:
     """Draw a step as a line of text, for a picture without lifelines. A fault's text does not name its process."""
     style = _STYLES.get(step.tone, step.tone)
     name = f" {step.receiver}:" if step.receiver and not step.record else ""
-    return ((mask_controls(name + _label(step)), f"{style}+inverse" if step.tone in ("harm", "good") else style),)
+    return (Span(mask_controls(name + _label(step)), f"{style}+inverse" if step.tone in ("harm", "good") else style),)
 
 
 def _select_actors(sequence: Sequence, count_max: int) -> tuple[Actor, ...]:
@@ -132,12 +132,12 @@ def _keep_actors(actors: tuple[Actor, ...], ranked: list[Step], count_max: int) 
 
 
 def _put(canvas: Canvas, x: int, y: int, span: Span, width: int) -> None:
-    for text, style in clip([(mask_controls(span[0]), span[1])], width):
+    for text, style in clip([Span(mask_controls(span.text), span.style)], width):
         canvas.put(x, y, text, style)
 
 
 def _put_centered(canvas: Canvas, center: int, y: int, span: Span, width: int) -> None:
-    _put(canvas, center - min(cell_len(span[0]), width) // 2, y, span, width)
+    _put(canvas, center - min(cell_len(span.text), width) // 2, y, span, width)
 
 
 # ---- cards ----------------------------------------------------------------------------------------------------------
@@ -164,7 +164,7 @@ def _measure_cards(actors: tuple[Actor, ...], pitch: int) -> int:
 
 def _style_card(actor: Actor) -> str:
     if actor.condition in ("down", "paused"):
-        return _LIFELINES[actor.condition][1]
+        return _LIFELINES[actor.condition].style
     return "bad" if actor.is_wrong else "follower"
 
 
@@ -182,13 +182,13 @@ def _draw_cards(
             canvas.put(left, y, f"│{' ' * inner}│", style)
         canvas.put(left, height - 1, f"╰{'─' * inner}╯", style)
         canvas.put(center, height - 1, "┬" if has_lifelines else "─", style)
-        _put_centered(canvas, center, 0, (f" {actor.id} ", "title"), inner)
+        _put_centered(canvas, center, 0, Span(f" {actor.id} ", "title"), inner)
         for y, line in enumerate(_wrap(actor.name, pitch), 1):
-            _put_centered(canvas, center, y, (line, "dim"), inner)
+            _put_centered(canvas, center, y, Span(line, "dim"), inner)
         # A paused actor keeps its beliefs, which is often the point. One that is down has none.
         belief = "DOWN" if actor.condition == "down" else actor.belief
         for y, line in enumerate(_wrap(belief, pitch), 1 + names_height):
-            _put_centered(canvas, center, y, (line, f"{style}+bold"), inner)
+            _put_centered(canvas, center, y, Span(line, f"{style}+bold"), inner)
     return height
 
 
@@ -197,7 +197,7 @@ def _draw_names(canvas: Canvas, actors: tuple[Actor, ...], centers: Mapping[str,
     for actor in actors:
         choices = [f"{actor.name} {actor.id}", actor.id] if names.count(actor.name) > 1 else [actor.name, actor.id]
         name = next((each.strip() for each in choices if 0 < cell_len(each) < pitch), actor.id)
-        _put_centered(canvas, centers[actor.id], 0, (name, f"{_style_card(actor)}+bold"), pitch - 1)
+        _put_centered(canvas, centers[actor.id], 0, Span(name, f"{_style_card(actor)}+bold"), pitch - 1)
     return 1
 
 
@@ -458,7 +458,7 @@ class StepPainter:
             first, last = min(self._centers.values(), default=0), max(self._centers.values(), default=0)
             canvas.put(first + 1, y, "┄" * (last - first - 1), style)
             x = (first + last - cell_len(label)) // 2
-        _put(canvas, max(self._left, min(x, canvas.width - cell_len(label))), y, (label, label_style), room)
+        _put(canvas, max(self._left, min(x, canvas.width - cell_len(label))), y, Span(label, label_style), room)
 
 
 def _choose_shaft(step: Step) -> str:
@@ -469,7 +469,7 @@ def _choose_shaft(step: Step) -> str:
 
 def _mark_note(step: Step, style: str) -> Span:
     """Return the mark that ties a note to its lifeline."""
-    return _LIFELINES["paused"] if step.tone == "paused" else ("✖" if step.tone == "down" else "●", style)
+    return _LIFELINES["paused"] if step.tone == "paused" else Span("✖" if step.tone == "down" else "●", style)
 
 
 def _label(step: Step, *, names_sender: bool = False) -> str:

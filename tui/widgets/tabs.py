@@ -18,16 +18,16 @@ _LAYOUTS = ((" ", "  ", 88), (" ", " ", 44), ("", " ", 24))
 
 def _lay_out_tabs(ui: UiState, width: int) -> list[tuple[str, list[Span]]]:
     """Return the key and the spans of each tab. If the tabs do not all fit, return only the current one."""
-    help_key: tuple[str, list[Span]] = ("question_mark", [(" ", ""), ("?", "key"), (" ", "")])
+    help_key: tuple[str, list[Span]] = ("question_mark", [Span(" "), Span("?", "key"), Span(" ")])
     tabs: list[tuple[str, list[Span]]] = []
     for inside, between, title_width_min in _LAYOUTS:
         tabs = []
         for key, label, screens in ui.tabs:
-            gap: Span = (between if tabs else "", "")
+            gap: Span = Span(between if tabs else "")
             if ui.screen in screens:
-                tabs.append((key, [gap, ("[", "heading"), (key, "key"), (f"{inside}{label}]", "heading")]))
+                tabs.append((key, [gap, Span("[", "heading"), Span(key, "key"), Span(f"{inside}{label}]", "heading")]))
             else:
-                tabs.append((key, [gap, (key, "key"), (f"{inside}{label}", "dim")]))
+                tabs.append((key, [gap, Span(key, "key"), Span(f"{inside}{label}", "dim")]))
         if inside:
             tabs.append(help_key)
         if width - sum(width_of(spans) for _, spans in tabs) >= title_width_min:
@@ -48,7 +48,7 @@ def with_tabs(title: Sequence[Span], ui: UiState, width: int) -> Row:
     """Return a title bar with `title` on the left and the tabs on the right."""
     left = clip(title, title_width(ui, width))
     tabs = _tab_spans(ui, width)
-    return (*left, (" " * (width - width_of(left) - width_of(tabs)), ""), *tabs)
+    return (*left, Span(" " * (width - width_of(left) - width_of(tabs))), *tabs)
 
 
 def tab_key_at(ui: UiState, width: int, column: int) -> str:
@@ -63,4 +63,4 @@ def tab_key_at(ui: UiState, width: int, column: int) -> str:
 
 def waiting_badge(ui: UiState) -> list[Span]:
     """Return the badge for a background task that is waiting for the user: the task's label, then "WAITING"."""
-    return [(f"{ui.waiting} WAITING", "badge.warn")]
+    return [Span(f"{ui.waiting} WAITING", "badge.warn")]

@@ -24,7 +24,7 @@ from tui.modes.lab.state import LabState
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
 from tui.shell.screen import WIDE_SIZE, ModeScreen
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 BOTTOM_PANES_HEIGHT = 10  # height of the MESSAGE and WHY panes below the diagram
@@ -33,7 +33,7 @@ _BARS_HEIGHT = 7
 _BORDERS = 2
 _DIAGRAM_HEIGHT_MIN = 11  # eight rows, above the larger panes
 _PICTURE_HEIGHT_MIN = 17  # as at 80x24
-_PICTURES_HINT: Row = (("   1 2 3 7 ", "key"), ("pictures", "dim"))
+_PICTURES_HINT: Row = (Span("   1 2 3 7 ", "key"), Span("pictures", "dim"))
 _STACKED_DIAGRAM_HEIGHT_MIN = 4  # only the selected row, above a long story on a small terminal
 
 
@@ -150,34 +150,36 @@ class DebuggerScreen(ModeScreen):
         assert isinstance(view, DebugView)
         if pane in ("diagram", "other_branch") and self._compared_branches is not None:
             shown = self._compared_branches[pane == "other_branch"]
-            return ((f"  {shown.name}  ", "accent"), (shown.fork_command or "original run", "text"))
+            return (Span(f"  {shown.name}  ", "accent"), Span(shown.fork_command or "original run", "text"))
         if pane == "diagram":
             rows = len(view.branch.rows)
             messages = view.branch.message_count
             noun = "message"
-            hint: Row = (("   s ", "key"), ("story", "dim")) if self._offers_story else ()
+            hint: Row = (Span("   s ", "key"), Span("story", "dim")) if self._offers_story else ()
             if self._offers_pictures:
                 hint += _PICTURES_HINT
             if view.branch.trace.protocols.server_names:  # most rows are log lines and operations
                 messages, noun = view.branch.step_count, "step"
-                hint += (("   l ", "key"), ("log lines", "dim"))
-            return ((f"  {format_count(rows, 'row')} for {format_count(messages, noun)}", "dim"), *hint)
+                hint += (Span("   l ", "key"), Span("log lines", "dim"))
+            return (Span(f"  {format_count(rows, 'row')} for {format_count(messages, noun)}", "dim"), *hint)
         return self._why_key_hints() if pane == "debugger_why" and self._why_has_entries else ()
 
     def _why_key_hints(self) -> Row:
         """Return the key hints for the title of the WHY pane."""
         if self._story_branch is not None:
             keys = "   ↑↓ or click " if self._why_focused else "   s ↑↓ or click "
-            hints = ((keys, "key"), ("jump to a step", "dim"), ("   w ", "key"), ("evidence", "dim"))
+            hints = (Span(keys, "key"), Span("jump to a step", "dim"), Span("   w ", "key"), Span("evidence", "dim"))
             return hints[: 4 if self._why_focused else 2] if self._story_branch.story else ()
         if not self._why_focused:
             return (
-                (("   w ", "key"), ("read more", "dim"))
+                (Span("   w ", "key"), Span("read more", "dim"))
                 if self._shows_output
-                else (("   w ↑↓ enter ", "key"), ("jump", "dim"))
+                else (Span("   w ↑↓ enter ", "key"), Span("jump", "dim"))
             )
-        closes: Row = (("   esc ", "key"), ("close", "dim")) if self.has_class("-answers") else ()
-        return ((("   ↑↓", "key"),) if self._shows_output else (("   ↑↓ enter ", "key"), ("jump", "dim"))) + closes
+        closes: Row = (Span("   esc ", "key"), Span("close", "dim")) if self.has_class("-answers") else ()
+        return (
+            (Span("   ↑↓", "key"),) if self._shows_output else (Span("   ↑↓ enter ", "key"), Span("jump", "dim"))
+        ) + closes
 
     def _paint_bars(self, view: View, ui: UiState, position: PlaybackProgress | None) -> int:
         """Paint the common bars and the time bar. Return the number of changed lines."""
@@ -207,4 +209,4 @@ class DebuggerScreen(ModeScreen):
         if ui.observer or not (marked and ui.mode_state(DebuggerState).is_timeline_tab):
             return ()
         names = [view.branch.trace.protocols.name_servers(node) for node in marked]
-        return (" p partitions ", "dim"), (abbreviate_names(names), "cursor"), ("  ", "")
+        return Span(" p partitions ", "dim"), Span(abbreviate_names(names), "cursor"), Span("  ")

@@ -19,7 +19,7 @@ from cluster.debugger.traces.trace import RunTrace
 from cluster.text.escaping import escape_xml
 from tui.modes.debugger.panes.diagram import render_all_rows
 from tui.modes.debugger.view import Branch
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.themes import THEMES, ThemeStyles
 
 DIAGRAM_WIDTH: Final = 120  # cells
@@ -43,7 +43,7 @@ def export_svg(trace: RunTrace, first_step: int, last_step: int) -> Export:
     )
     omitted = max(0, len(diagram_rows) - ROWS_MAX)
     if omitted:
-        lines.append(((f"… rows omitted: {omitted:,}. Select fewer steps with 'from' and 'to'.", "dim"),))
+        lines.append((Span(f"… rows omitted: {omitted:,}. Select fewer steps with 'from' and 'to'.", "dim"),))
     return Export(_render_document(lines, ThemeStyles(THEMES[0])), rows_omitted=omitted)
 
 

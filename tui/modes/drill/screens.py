@@ -14,7 +14,7 @@ from tui.modes.drill.view import DrillView
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 
 
 class ConsoleScreen(ModeScreen):
@@ -64,7 +64,7 @@ class ConsoleScreen(ModeScreen):
         self.lay_out_now()
 
     def border_hint(self, pane: str, ui: UiState) -> Row:
-        return ("esc ", "key"), ("back", "dim")
+        return Span("esc ", "key"), Span("back", "dim")
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, DrillView)

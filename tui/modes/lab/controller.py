@@ -384,7 +384,7 @@ class LabController(Controller):
         pane = self._dashboard.visible_panes("phi")[0]
         header, *body = phi.rows(view, self._store.ui, pane.content_width, pane.content_height)
         # Line 0 is the border, and line 1 the header. A row of the matrix starts with its observer's label.
-        labels = {line: row[0][0].strip() for line, row in enumerate(body, 2) if row}
+        labels = {line: row[0].text.strip() for line, row in enumerate(body, 2) if row}
         is_cell = labels.get(click.line) in view.nodes and click.column > phi.LABEL_WIDTH
         return find_nearest_node(text_of([header]), click.column - pane.framed, view.nodes) if is_cell else ""
 

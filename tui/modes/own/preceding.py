@@ -19,7 +19,7 @@ from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import group_lines
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.modes.lab.state import LabState
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import format_clock, join_names, wrap_to_rows
 
 _WINDOW_US: Final[Micros] = 30 * SECOND
@@ -56,15 +56,15 @@ def choose_line(view: ClusterView, ui: UiState, pane: str) -> LogLine | None:
 def render_preceding(view: ClusterView, line: LogLine, width: int) -> list[Row]:
     """Describe the event of `line`, and list what preceded it."""
     window = f"the {_WINDOW_US // SECOND} s before"
-    none: list[Row] = [(("  none", "dim"),)]
+    none: list[Row] = [(Span("  none", "dim"),)]
     return [
         *wrap_to_rows(_describe_event(view, line), width, "title", lines_max=5),
         *wrap_to_rows(_CAVEAT, width, "dim", lines_max=5),
         (),
-        ((f"Faults in {window}", "heading"),),
+        (Span(f"Faults in {window}", "heading"),),
         *(_render_faults(view, line.at_us, width) or none),
         (),
-        ((f"Observations in {window}", "heading"),),
+        (Span(f"Observations in {window}", "heading"),),
         *(_render_observations(view, line, width) or none),
     ]
 
@@ -105,7 +105,7 @@ def _render_faults(view: ClusterView, at_us: Micros, width: int) -> list[Row]:
 def _render_observations(view: ClusterView, line: LogLine, width: int) -> list[Row]:
     groups = group_lines(_list_observations(view, line))
     omitted = len(groups) - _GROUPS_MAX
-    rows: list[Row] = [((f"  {omitted} earlier ones are in EVENTS", "dim"),)] if omitted > 0 else []
+    rows: list[Row] = [(Span(f"  {omitted} earlier ones are in EVENTS", "dim"),)] if omitted > 0 else []
     for group in groups[-_GROUPS_MAX:]:
         times = "–".join(dict.fromkeys(_format_time(view, at_us) for at_us in (group.first_us, group.last_us)))
         text = f"{join_names(group.nodes, 6)} {display_tag(group.kind)} {group.text}"

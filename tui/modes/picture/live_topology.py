@@ -18,7 +18,7 @@ from tui.modes.lab.state import LabState
 from tui.modes.picture.panes.picture import Staging, render_frame
 from tui.modes.picture.traces import LabTraces, PicturedRun
 from tui.shell.store import Store
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit
 
 _FILM_S: Final = 0.5  # how far ahead frames are prepared
@@ -44,7 +44,7 @@ class LiveTopology:
 
     def rows(self, view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         if self._frame is None:
-            notice = fit([[(f" {self._problem or 'loading messages …'}", "dim")]], width, 1, ascii=ui.ascii)
+            notice = fit([[Span(f" {self._problem or 'loading messages …'}", "dim")]], width, 1, ascii=ui.ascii)
             return notice if view.has_user_nodes else [*notice, *topology.rows(view, ui, width, height - 1)]
         return render_frame(self._frame, ui, width, height, Staging(ui.mode_state(LabState).selection))
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 from typing import Protocol
 
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, width_of, wrap_to_rows
 from tui.widgets.legend import Legend
 
@@ -48,7 +48,8 @@ class Entry(Protocol):
 def legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> list[Row]:
     """Lay out the symbols that match `query`."""
     return _fit_to_width(
-        list(_matching_symbol_rows(legend, ui, query, width)) or [((f"No symbol matches “{query.strip()}”.", "dim"),)],
+        list(_matching_symbol_rows(legend, ui, query, width))
+        or [(Span(f"No symbol matches “{query.strip()}”.", "dim"),)],
         ui,
         width,
     )
@@ -65,7 +66,7 @@ def _matching_symbol_rows(legend: Legend, ui: UiState, query: str, width: int) -
             if all(w in f"{glyph} {symbol_entry.meaning} {section}".lower() for w in query.lower().split())
         ]
         if found:
-            yield ((f"LEGEND: {section.upper()}", "heading"),)
+            yield (Span(f"LEGEND: {section.upper()}", "heading"),)
         for glyph, symbol in found:
             yield from wrap_to_rows(
                 symbol.meaning, width, "", f"{glyph} ".ljust(SYMBOL_WIDTH), symbol.style, _LINES_PER_ENTRY_MAX
@@ -85,7 +86,7 @@ def key_rows(
     for index, entry in enumerate(entries):
         first = len(rows)
         if index == 0 or entry.topic != entries[index - 1].topic:
-            rows += [*([()] if rows else []), ((entry.topic.upper(), "heading"),)]
+            rows += [*([()] if rows else []), (Span(entry.topic.upper(), "heading"),)]
         rows += _entry_rows(entry, column, is_selected=index == selected)
         if index == selected:
             lines = range(first, len(rows))
@@ -93,9 +94,9 @@ def key_rows(
     if symbols and column == width:
         rows += [*([()] if rows else []), *symbols]
     elif symbols and not entries:
-        rows.append((("Matching symbols are listed on the right.", "dim"),))
+        rows.append((Span("Matching symbols are listed on the right.", "dim"),))
     elif not entries:
-        rows.append(((f"No key matches “{query.strip()}”.", "warn"),))
+        rows.append((Span(f"No key matches “{query.strip()}”.", "warn"),))
     return _fit_to_width(rows, ui, column), lines
 
 
@@ -108,10 +109,10 @@ def first_page_rows(
     """
     rows, lines = key_rows(entries, selected, {}, ui, "", width)
     # Letters that are typed in the help start a search.
-    rows[0] = (*rows[0], ("  to use them, close this help with ", "dim"), ("esc", "key"))
-    rows += [(), (("IN THIS HELP", "heading"),)]
+    rows[0] = (*rows[0], Span("  to use them, close this help with ", "dim"), Span("esc", "key"))
+    rows += [(), (Span("IN THIS HELP", "heading"),)]
     for key, text in own_keys.items():
-        rows.append(((f" {key.ljust(KEY_WIDTH)}", "key"), (text, "")))
+        rows.append((Span(f" {key.ljust(KEY_WIDTH)}", "key"), Span(text)))
     return _fit_to_width(rows, ui, _key_list_width(width)), lines
 
 
@@ -126,9 +127,9 @@ def with_legend(rows: list[Row], legend: Legend, ui: UiState, query: str, width:
         return rows
     symbols = legend_rows(legend, ui, query, LEGEND_WIDTH)
     if len(symbols) > len(visible):
-        symbols[max(0, len(visible) - 1) :] = [(("tab", "key"), (" shows the full legend", "dim"))]
+        symbols[max(0, len(visible) - 1) :] = [(Span("tab", "key"), Span(" shows the full legend", "dim"))]
     pairs = zip_longest(rows[visible.start : visible.stop], symbols, fillvalue=())
-    beside = [(*keys, (" " * (column - width_of(keys)), ""), (DIVIDER, "line"), *symbol) for keys, symbol in pairs]
+    beside = [(*keys, Span(" " * (column - width_of(keys))), Span(DIVIDER, "line"), *symbol) for keys, symbol in pairs]
     return _fit_to_width([*rows[: visible.start], *beside, *rows[visible.stop :]], ui, width)
 
 
@@ -140,10 +141,10 @@ def _key_list_width(width: int) -> int:
 def _entry_rows(entry: Entry, width: int, *, is_selected: bool) -> list[Row]:
     key, label, text = ("key", "title", "") if entry.allowed else ("disabled",) * 3
     keys = f"{entry.keys} ".ljust(KEY_WIDTH)
-    lead: Row = (("▸", "selected") if is_selected else (" ", ""), (keys, key))
+    lead: Row = (Span("▸", "selected") if is_selected else Span(" "), Span(keys, key))
     if entry.label:
         padding = " " * (KEY_WIDTH + LABEL_WIDTH - len(keys + entry.label))
-        lead = (*lead, (entry.label, f"{label}+selected" if is_selected else label), (padding, ""))
+        lead = (*lead, Span(entry.label, f"{label}+selected" if is_selected else label), Span(padding))
     first, *others = wrap_to_rows(entry.text, width, text, " " * width_of(lead), lines_max=_LINES_PER_ENTRY_MAX)
     return [clip((*lead, first[1]), width), *others]
 

@@ -13,7 +13,7 @@ from tui.shell.mode import View
 from tui.shell.mode_set import ModeSet
 from tui.shell.overlays import Overlay
 from tui.shell.painting.painter import Painter
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
@@ -59,25 +59,27 @@ class HelpScreen(Overlay):
 
     def render_header(self, ui: UiState) -> Row:
         """Return the title and the search query."""
-        title = ("HELP: LEGEND  " if self._shows_legend else "HELP: KEYS  ", "title")
+        title = Span("HELP: LEGEND  " if self._shows_legend else "HELP: KEYS  ", "title")
         if self._query:
-            return (title, ("search ", "dim"), (self._query, "accent"), (" ", "caret"))
-        return (title, ("type to search" if self._is_searching else "/ to search", "dim"))
+            return (title, Span("search ", "dim"), Span(self._query, "accent"), Span(" ", "caret"))
+        return (title, Span("type to search" if self._is_searching else "/ to search", "dim"))
 
     def render_footer(self, rows_below: int) -> Row:
-        more: Row = (("↑↓ ", "key"), (f"{rows_below} more  ", "dim")) if rows_below > 0 else ()
-        run: Row = (("enter ", "key"), ("run  ", "dim")) if self._is_searching and not self._shows_legend else ()
+        more: Row = (Span("↑↓ ", "key"), Span(f"{rows_below} more  ", "dim")) if rows_below > 0 else ()
+        run: Row = (
+            (Span("enter ", "key"), Span("run  ", "dim")) if self._is_searching and not self._shows_legend else ()
+        )
         back: Row = ()
         if self._is_searching and self._is_past_first_page():
-            back = (("← ", "key"), ("main keys  ", "dim"))
+            back = (Span("← ", "key"), Span("main keys  ", "dim"))
         return (
             *back,
             *more,
             *run,
-            ("tab ", "key"),
-            ("keys  " if self._shows_legend else "legend  ", "dim"),
-            ("esc ", "key"),
-            ("close", "dim"),
+            Span("tab ", "key"),
+            Span("keys  " if self._shows_legend else "legend  ", "dim"),
+            Span("esc ", "key"),
+            Span("close", "dim"),
         )
 
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:

@@ -101,17 +101,17 @@ def _fit_keys(
         if _row_width([*kept, key], separator) <= width:
             kept.append(key)
     kept.sort(key=keys.index)
-    spans: list[Span] = [(" ", "")]
+    spans: list[Span] = [Span(" ")]
     columns = {}
     for position, key in enumerate(kept):
         if separator and position and key.group != kept[position - 1].group:
-            spans.append((separator, "frame"))
+            spans.append(Span(separator, "frame"))
         start = width_of(spans)
         columns[key.name] = range(start, start + len(key.text))
         if key.allowed:
-            spans += [(key.key_label, "key"), (f" {key.labels[0]}  ", "dim")]
+            spans += [Span(key.key_label, "key"), Span(f" {key.labels[0]}  ", "dim")]
         else:
-            spans.append((f"{key.text}  ", "disabled"))
+            spans.append(Span(f"{key.text}  ", "disabled"))
     return tuple(spans), columns
 
 
@@ -125,10 +125,10 @@ def _row_width(keys: Sequence[_KeyCandidate], separator: str) -> int:
 
 def recent_key_rows(ui: UiState, width: int) -> list[Row]:
     """Return the row that shows an audience the most recent keys and their labels, oldest first."""
-    spans: list[Span] = [(" keys", "dim")] if ui.pressed else []
+    spans: list[Span] = [Span(" keys", "dim")] if ui.pressed else []
     for pressed in ui.pressed:
         key, _, word = pressed.partition(" ")
-        spans += [("   ", ""), (key, "key"), (f" {word}" if word else "", "text")]
+        spans += [Span("   "), Span(key, "key"), Span(f" {word}" if word else "", "text")]
     return [clip(tuple(spans), width)]
 
 
@@ -137,12 +137,12 @@ def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
     if prompt.choices:
         return _menu_rows(prompt, width, height)
     label = f" {prompt.label}" + (" " if len(prompt.label) > 1 else "")  # no space after ":" and "/"
-    line: list[Span] = [(label, "prompt")]
+    line: list[Span] = [Span(label, "prompt")]
     if prompt.is_line:
         before, under, after = _split_at_caret(prompt, width - len(label) - 1)
-        line += [(before, "prompt"), (under or " ", "prompt+caret"), (after, "prompt")]
+        line += [Span(before, "prompt"), Span(under or " ", "prompt+caret"), Span(after, "prompt")]
     used = width_of(line)
-    line.append((" " * max(0, width - used), "prompt"))
+    line.append(Span(" " * max(0, width - used), "prompt"))
     rows: list[Row] = [clip(tuple(line), width)]
     return [*rows, *_preview_rows(prompt.preview, width, height - 1)]
 
@@ -169,7 +169,7 @@ def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list
         tone = next((line.tone for line in rest if line.tone != "hint"), rest[0].tone)
         lines = [*lines[: height - 1], PreviewLine("   ".join(line.text for line in rest), tone)]
     shown = _wrap_into_spare_rows(lines[: max(0, height)], width - 1, height)
-    return [clip(((f" {line.text}", "text" if line.tone == "hint" else "warn"),), width) for line in shown]
+    return [clip((Span(f" {line.text}", "text" if line.tone == "hint" else "warn"),), width) for line in shown]
 
 
 def preview_height(prompt: Prompt, width: int) -> int:
@@ -203,13 +203,13 @@ def _menu_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
     heading = f" {prompt.label}  "
     spacious = "   ".join(f"{key} {label}" for key, label in prompt.choices)
     gap = "   " if len(heading) + len(spacious) <= width else "  "
-    lines: list[list[Span]] = [[(heading, "prompt")]]
+    lines: list[list[Span]] = [[Span(heading, "prompt")]]
     for key, label in prompt.choices:
         used = sum(len(text) for text, _ in lines[-1])
         if used + len(f"{key} {label}") > width and len(lines) < height:
-            lines.append([(" ", "prompt")])
-        lines[-1] += [(key, "prompt+key"), (f" {label}{gap}", "prompt")]
+            lines.append([Span(" ", "prompt")])
+        lines[-1] += [Span(key, "prompt+key"), Span(f" {label}{gap}", "prompt")]
     for spans in lines:
-        spans[-1] = (spans[-1][0].rstrip(), "prompt")
-        spans.append((" " * max(0, width - sum(len(text) for text, _ in spans)), "prompt"))
+        spans[-1] = Span(spans[-1].text.rstrip(), "prompt")
+        spans.append(Span(" " * max(0, width - sum(len(text) for text, _ in spans)), "prompt"))
     return [*(clip(tuple(spans), width) for spans in lines), *_preview_rows(prompt.preview, width, height - len(lines))]

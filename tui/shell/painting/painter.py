@@ -20,7 +20,7 @@ from tui.shell.mode import View
 from tui.shell.mode_set import ModeSet, PaneRenderer
 from tui.shell.painting.motion import PaneThrottle
 from tui.shell.privacy import redact_view
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 
 TRACEBACKS_MAX = 20
 
@@ -74,4 +74,4 @@ class Painter:
         except Exception as error:  # noqa: BLE001 - a bug in one pane must not stop the dashboard or the cluster
             if name not in self.tracebacks and len(self.tracebacks) < TRACEBACKS_MAX:
                 self.tracebacks[name] = "".join(traceback.format_exception(error))
-            return [((f" {name} cannot be drawn: {type(error).__name__}: {error}"[:width], "bad"),)]
+            return [(Span(f" {name} cannot be drawn: {type(error).__name__}: {error}"[:width], "bad"),)]

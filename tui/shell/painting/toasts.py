@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.drawing.spans import clip, pad, width_of, wrap_to_rows
 
 _ROWS_MAX = 5  # leaves the smallest terminal a usable pane
@@ -29,7 +29,7 @@ def draw_toasts(toasts: Sequence[Toast], width: int) -> list[Row]:
         lines = wrap_to_rows(toast.text, width - 2, style, " ", style, lines_max=_ROWS_MAX)
         if len(drawn) + len(lines) > _ROWS_MAX:
             break
-        drawn[:0] = [((f" {line[-1][0]} ", style),) for line in lines]
+        drawn[:0] = [(Span(f" {line[-1].text} ", style),) for line in lines]
     return drawn
 
 

@@ -20,6 +20,7 @@ from scenarios.drill.trainee.actions import LineId, Verb
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import DrillView
+from tui.state import Span
 from tui.web.drill.view import Activity, Fact
 
 
@@ -52,7 +53,9 @@ def _describe_action(record: ActionRecord) -> str:
 
 
 def _describe_alert(alert: AlertFired, log: DrillLog) -> Activity:
-    label, style = (REPEAT_LABEL, "warn") if is_repeat_alert(alert, log.alerts, log.batches) else ("PAGE", "bad")
+    label, style = (
+        Span(REPEAT_LABEL, "warn") if is_repeat_alert(alert, log.alerts, log.batches) else Span("PAGE", "bad")
+    )
     return Activity(alert.at_s, "", f"{label} {alert.name}: {alert.message}", style)
 
 

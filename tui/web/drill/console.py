@@ -33,7 +33,7 @@ from tui.shell.input.keyboard import Keyboard
 from tui.shell.mode_set import ModeSet
 from tui.shell.painting.footer import action_at
 from tui.shell.store import Store
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.web.drill.controller import TeamController, TeamMode
 from tui.web.drill.handle import MemberHandle
 from tui.web.drill.layout import find_focused_pane, list_focusable_panes
@@ -122,7 +122,9 @@ class BrowserConsole:
         if self.store.ui.prompt is None:
             bottom = bottom[-2:] if self._toast else [(), bottom[-1]]
         state = "" if self._shared.count_connections(other.member) else ", who is not connected"
-        banner: Row = ((set_cell_size(f" Watching {other.member.name}{state}. Press g to go back.", width), "prompt"),)
+        banner: Row = (
+            Span(set_cell_size(f" Watching {other.member.name}{state}. Press g to go back.", width), "prompt"),
+        )
         return [*other.render((width, height - len(bottom) - 1)), banner, *bottom]
 
     # ---- input ------------------------------------------------------------------------------------------------------
@@ -208,7 +210,7 @@ class BrowserConsole:
     def show_toast(self, text: str, *, bad: bool = False) -> None:
         if self._toast_timer is not None:
             self._toast_timer.cancel()
-        self._toast = ((text, "badge.bad" if bad else "badge"),)
+        self._toast = (Span(text, "badge.bad" if bad else "badge"),)
         self._toast_timer = asyncio.get_running_loop().call_later(TOAST_S, self._clear_toast)
         self.on_change()
 

@@ -79,19 +79,19 @@ _KEY_CELLS = 10
 def render_team_bar(view: TeamView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the user's name and role, and the latest action of the team."""
     member = view.member
-    spans: list[Span] = [(" ", ""), (member.name, "title")]
+    spans: list[Span] = [Span(" "), Span(member.name, "title")]
     if member.name.lower() != member.role:
-        spans.append((f" ({ROLE_NAMES[member.role]})", "accent"))
+        spans.append(Span(f" ({ROLE_NAMES[member.role]})", "accent"))
     if view.drill.is_paused and view.drill.in_progress:
-        spans += [(" │ ", "line"), ("PAUSED", "badge.warn")]
+        spans += [Span(" │ ", "line"), Span("PAUSED", "badge.warn")]
     connected = sum(responder.is_connected for responder in view.responders)
-    presence = (f"{connected} of {len(view.responders)} connected", "dim")
+    presence = Span(f"{connected} of {len(view.responders)} connected", "dim")
     latest = next((event for event in reversed(view.activity) if event.actor), None)
     action: list[Span] = []
     if latest is not None:
-        action = [(" │ ", "line"), *_activity_prefix(latest), (latest.text, latest.style)]
+        action = [Span(" │ ", "line"), *_activity_prefix(latest), Span(latest.text, latest.style)]
     if width_of([*spans, presence, *action]) + 3 <= width:
-        spans += [(" │ ", "line"), presence]
+        spans += [Span(" │ ", "line"), presence]
     return fit([[*spans, *action]], width, height)
 
 
@@ -101,32 +101,36 @@ def render_next_step(view: TeamView, ui: UiState, width: int, height: int) -> li
     return fit(wrap_to_rows(text, width - 2, style, " ", lines_max=height), width, height)
 
 
-def _suggest_next_step(view: TeamView, ui: UiState) -> tuple[str, str]:
+def _suggest_next_step(view: TeamView, ui: UiState) -> Span:
     drill = view.drill
     overlay = ui.mode_state(TeamState).overlay
     if not view.has_started:
-        return _describe_waiting(view), "accent"
+        return Span(_describe_waiting(view), "accent")
     if overlay == "guide":
-        return "The drill is running. Press enter to join it.", "accent"
+        return Span("The drill is running. Press enter to join it.", "accent")
     if overlay in ("help", "team"):
-        return "Scroll with ↑ ↓. Press esc to go back.", "text"
+        return Span("Scroll with ↑ ↓. Press esc to go back.", "text")
     if drill.debrief is not None:
         outcome, style = debrief_narrator.describe_outcome(drill.debrief)
-        return f"{outcome} Download the post-mortem and the timeline with the buttons below.", style
+        return Span(f"{outcome} Download the post-mortem and the timeline with the buttons below.", style)
     if drill.failure:
-        return f"The drill ended early: {drill.failure}.", "warn"
+        return Span(f"The drill ended early: {drill.failure}.", "warn")
     if view.member.is_responder or drill.is_rerunning_unmitigated or drill.final_step:
         return console_narrator.suggest_next_step(drill, ui)
     if ui.mode_state(DrillState).dialog:
-        return "Scroll with ↑ ↓. Press esc to go back.", "text"
+        return Span("Scroll with ↑ ↓. Press esc to go back.", "text")
     if overlay == "overview" and drill.is_paused:
-        return (
+        return Span(
             "The drill is paused: no new requests start and the scoring clock is stopped. Press space to resume.",
             "warn",
         )
     if overlay == "overview":
-        return "Press a responder's number to watch their screen. If the team is stuck, press h to send a hint.", "text"
-    return "This console is read-only. Press tab to move between panes, ↑ ↓ to scroll, or / to search the logs.", "text"
+        return Span(
+            "Press a responder's number to watch their screen. If the team is stuck, press h to send a hint.", "text"
+        )
+    return Span(
+        "This console is read-only. Press tab to move between panes, ↑ ↓ to scroll, or / to search the logs.", "text"
+    )
 
 
 def _describe_waiting(view: TeamView) -> str:
@@ -144,7 +148,7 @@ def render_guide(view: TeamView, width: int) -> list[Row]:
     duties, key_hints = _GUIDES[member.role]
     article = {Role.RESPONDER: "a", Role.OBSERVER: "an"}.get(member.role, "the")
     greeting = "You are" if member.name.lower() == member.role else f"{member.name}, you are"
-    rows: list[Row] = [((f" {greeting} {article} {ROLE_NAMES[member.role]}.", "title"),)]
+    rows: list[Row] = [(Span(f" {greeting} {article} {ROLE_NAMES[member.role]}.", "title"),)]
     rows += _paragraph(duties.format(commander=view.commander_name), width)
     rows += [(), *_paragraph(_SERVER_INTRODUCTION if view.drill.has_operator else _INTRODUCTION, width), ()]
     for key, text in (*key_hints, *_COMMON_KEY_HINTS):
@@ -156,7 +160,7 @@ def render_guide(view: TeamView, width: int) -> list[Row]:
 def render_team_overlay(view: TeamView, width: int) -> list[Row]:
     """Render the participants, followed by all events, newest first."""
     events = chain.from_iterable(_activity_rows(event, width, PARAGRAPH_LINES_MAX) for event in reversed(view.activity))
-    heading: Row = ((" ACTIVITY", "heading"), (", newest first" if view.activity else ": none yet", "dim"))
+    heading: Row = (Span(" ACTIVITY", "heading"), Span(", newest first" if view.activity else ": none yet", "dim"))
     return [*_roster_rows(view), (), heading, *events]
 
 
@@ -185,7 +189,7 @@ def render_activity(view: TeamView, ui: UiState, width: int, height: int) -> lis
         if len(rows) + len(block) > height:
             break
         rows = [*block, *rows]
-    return fit(rows if view.activity else [((" No actions yet.", "dim"),)], width, height)
+    return fit(rows if view.activity else [(Span(" No actions yet.", "dim"),)], width, height)
 
 
 def _roster_rows(view: TeamView) -> list[Row]:
@@ -198,28 +202,28 @@ def _roster_rows(view: TeamView) -> list[Row]:
     ]
     rows += [_participant_row(view, participant, "  " if is_numbered else "", name_cells) for participant in others]
     if view.observers:
-        rows.append(((f" {'  ' * is_numbered}● ", "good"), (count(view.observers, "observer"), "dim")))
+        rows.append((Span(f" {'  ' * is_numbered}● ", "good"), Span(count(view.observers, "observer"), "dim")))
     return rows
 
 
 def _participant_row(view: TeamView, participant: Participant, number: str, name_cells: int) -> Row:
     member = participant.member
     return (
-        (number, "key"),
-        (" ● ", "good") if participant.is_connected else (" ○ ", "dim"),
-        (set_cell_size(member.name, name_cells), "title" if member == view.member else "text"),
-        (ROLE_NAMES[member.role], "dim"),
-        ("" if participant.is_connected else ", not connected", "warn"),
+        Span(number, "key"),
+        Span(" ● ", "good") if participant.is_connected else Span(" ○ ", "dim"),
+        Span(set_cell_size(member.name, name_cells), "title" if member == view.member else "text"),
+        Span(ROLE_NAMES[member.role], "dim"),
+        Span("" if participant.is_connected else ", not connected", "warn"),
     )
 
 
 def _activity_prefix(event: Activity) -> Row:
     """Return the time and the actor that precede an event's text."""
-    return (f"{format_minutes(event.at_s)} ", "dim"), (f"{event.actor} " if event.actor else "", "key")
+    return Span(f"{format_minutes(event.at_s)} ", "dim"), Span(f"{event.actor} " if event.actor else "", "key")
 
 
 def _activity_rows(event: Activity, width: int, lines_max: int) -> list[Row]:
-    prefix: Row = ((" ", ""), *_activity_prefix(event))
+    prefix: Row = (Span(" "), *_activity_prefix(event))
     first, *more = wrap_to_rows(event.text, width - 1, event.style, " " * width_of(prefix), lines_max=lines_max)
     return [(*prefix, first[1]), *more]
 

@@ -22,7 +22,7 @@ from tui.shell.help.help_entries import help_entries, main_entries
 from tui.shell.mode_set import ModeSet
 from tui.shell.painting.footer import key_rows, preview_height, prompt_rows
 from tui.shell.painting.painter import Painter
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.web.drill import panes
 from tui.web.drill.layout import NARROW_WIDTH, arrange, find_focused_pane, is_small, list_focusable_panes
 from tui.web.drill.view import TeamState, TeamView
@@ -75,7 +75,9 @@ class Screen:
         summary = "drill_summary" if view.drill.debrief is None else "debrief_answers"
         rows = [self._render_bar(name, view, ui, width) for name in ("drill_title", "team_bar", summary)]
         if not view.has_started:  # the clock means nothing yet
-            rows[0] = fit([[(" ╱╱ ", "accent"), ("faultline", "title"), (" team drill", "text")]], width, 1)[0]
+            rows[0] = fit(
+                [[Span(" ╱╱ ", "accent"), Span("faultline", "title"), Span(" team drill", "text")]], width, 1
+            )[0]
         for band in self.arrange(view, ui, size):
             framed = [self._render_pane(box, view, ui, size) for box in band]
             rows += [tuple(chain(*parts)) for parts in zip(*framed, strict=True)]
@@ -94,7 +96,7 @@ class Screen:
             rows += _pad([] if ui.mode_state(TeamState).overlay else status, len(status))
         if toast:
             lines_max = height if ui.prompt is None else height - 1  # the prompt's own line stays visible
-            lines = wrap_to_rows(toast[0][0], width - 2, toast[0][1], " ", lines_max=lines_max)
+            lines = wrap_to_rows(toast[0].text, width - 2, toast[0].style, " ", lines_max=lines_max)
             rows[-len(lines) :] = lines
         return [make_row_printable(row) for row in (*rows, *key_rows(self._modes, ui, width))]
 
@@ -109,7 +111,7 @@ class Screen:
         legend = self._modes.current(below).help(below).legend
         entries = [*main_entries(self._modes, below), *help_entries(self._modes, below)]
         keys, _ = help_layout.key_rows(entries, -1, {}, ui, "", width - 1)
-        return [((" ", ""), *row) for row in (*keys, (), *help_layout.legend_rows(legend, ui, "", width - 1))]
+        return [(Span(" "), *row) for row in (*keys, (), *help_layout.legend_rows(legend, ui, "", width - 1))]
 
     def _render_bar(self, name: str, view: TeamView, ui: UiState, width: int) -> Row:
         return make_row_printable(next(iter(self._render_pane_content(name, view, ui, width, 1)), ()))
@@ -125,18 +127,18 @@ class Screen:
         state = ui.mode_state(TeamState)
         is_focused = box.name == (state.overlay or find_focused_pane(ui))
         title = DIALOG_TITLES[ui.mode_state(DrillState).dialog] if box.name == DIALOG_PANE else _TITLES[box.name]
-        head: Row = ((title, "title" if is_focused else "heading"),)
+        head: Row = (Span(title, "title" if is_focused else "heading"),)
         if box.name == state.overlay:
             text = self.render_overlay(view, ui, box.content_width)
             top = min(state.top, max(0, len(text) - box.content_height))
             rows = fit(text[top:], box.content_width, box.content_height)
             hidden = len(text) - top - box.content_height
-            foot: Row = (("↑↓ ", "key"), (f"{hidden} more", "dim")) if hidden > 0 else ()
+            foot: Row = (Span("↑↓ ", "key"), Span(f"{hidden} more", "dim")) if hidden > 0 else ()
         else:
             rows = self._render_pane_content(box.name, view, ui, box.content_width, box.content_height)
             foot = _pane_footer(box.name, ui, size)
         style = "frame.lit" if is_focused else "frame"
-        edge = ("│", style)
+        edge = Span("│", style)
         return [
             border_row("╭", "╮", head, (), box.width, style),
             *(
@@ -149,12 +151,12 @@ class Screen:
 
 def _pane_footer(name: str, ui: UiState, size: tuple[int, int]) -> Row:
     if name == "activity":
-        return ("t ", "key"), ("open", "dim")
+        return Span("t ", "key"), Span("open", "dim")
     if ui.mode_state(TeamState).overlay or len(list_focusable_panes(ui)) == 1:
         return ()
     if ui.zoom:
-        return ("z ", "key"), ("all panes", "dim")
-    return (("tab ", "key"), ("next pane", "dim")) if is_small(size) else ()
+        return Span("z ", "key"), Span("all panes", "dim")
+    return (Span("tab ", "key"), Span("next pane", "dim")) if is_small(size) else ()
 
 
 def _count_message_rows(ui: UiState, size: tuple[int, int]) -> int:

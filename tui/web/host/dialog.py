@@ -16,7 +16,7 @@ from tui.app import FaultlineApp
 from tui.shell.mode import View
 from tui.shell.overlays import Overlay
 from tui.shell.painting.painter import Painter
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.terminal.screen_capture import PrivateScreen
 from tui.web.links import Link
 from tui.widgets.drawing.spans import count, wrap_to_rows
@@ -46,7 +46,7 @@ class LinksDialog(Overlay, PrivateScreen):
     def render_footer(self, below: int) -> Row:
         """Render the key hints in the bottom border. The body never scrolls, so there is no count of hidden rows."""
         keys = [("y", "copy"), ("r", "new link"), ("x", "revoke"), ("esc", "close")]
-        spans = [span for key, label in keys for span in (("  ", ""), (f"{key} ", "key"), (label, "dim"))]
+        spans = [span for key, label in keys for span in (Span("  "), Span(f"{key} ", "key"), Span(label, "dim"))]
         return tuple(spans[1:])
 
     def _hint_rows(self, width: int) -> list[Row]:
@@ -93,8 +93,8 @@ class LinksDialog(Overlay, PrivateScreen):
 
 def _link_rows(link: Link, width: int) -> list[Row]:
     """Return a link's heading and URL. The URL is not indented, so that it fits on one line where possible."""
-    heading: Row = ((link.label, "title"), (f"  {len(link.viewers)} connected", "dim"))
+    heading: Row = (Span(link.label, "title"), Span(f"  {len(link.viewers)} connected", "dim"))
     if not link.token:
-        return [heading, (("revoked: press r for a new link", "warn"),)]
+        return [heading, (Span("revoked: press r for a new link", "warn"),)]
     width = max(1, width)
-    return [heading, *(((link.url[start : start + width], "text"),) for start in range(0, len(link.url), width))]
+    return [heading, *((Span(link.url[start : start + width], "text"),) for start in range(0, len(link.url), width))]

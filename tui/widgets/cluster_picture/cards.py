@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from rich.cells import cell_len, set_cell_size
 
 from cluster.core.types import NodeId
+from tui.state import Span
 from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, LARGE_NAME_HEIGHT, Box, chip_width
 from tui.widgets.cluster_picture.scene import Label, Node, Scene
 from tui.widgets.drawing.canvas import Canvas
@@ -168,9 +169,9 @@ def draw_chips(canvas: Canvas, nodes: Sequence[Node], area: Box) -> dict[NodeId,
     return boxes
 
 
-def _chip_glyph(node: Node) -> tuple[str, str]:
+def _chip_glyph(node: Node) -> Span:
     if node.state not in _QUIET_STATES:
-        return node_glyph(node.state, ascii=False), node.state
+        return Span(node_glyph(node.state, ascii=False), node.state)
     if node.lacks_rumor:
-        return "○", "dim"
-    return ("◉", "good") if node.receipt else ("●", node.state)
+        return Span("○", "dim")
+    return Span("◉", "good") if node.receipt else Span("●", node.state)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import chain
 
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.drawing.spans import window_around
 
 
@@ -47,5 +47,5 @@ def render_visible_blocks(
     ]
     return [
         *[*chain(*(blocks[i] for i in shown))][: max(1, height - 1)],
-        ((f"   {scroll_keys} {', '.join(hidden_counts)}", "key"),),
+        (Span(f"   {scroll_keys} {', '.join(hidden_counts)}", "key"),),
     ]

@@ -36,13 +36,13 @@ class Canvas:
         if 0 <= y < self.height:
             for offset, character in enumerate(text if text.isascii() else _split_into_cells(text)):
                 if 0 <= x + offset < self.width:
-                    self._cells[y][x + offset] = (character, style)
+                    self._cells[y][x + offset] = Span(character, style)
 
     def put_cell(self, cell: Point, character: str, style: str) -> None:
         """Write one narrow character, several times faster than `put`."""
         x, y = cell
         if 0 <= x < self.width and 0 <= y < self.height:
-            self._cells[y][x] = (character, style)
+            self._cells[y][x] = Span(character, style)
 
     def is_blank(self, x: int, y: int, length: int) -> bool:
         """Return whether nothing has been drawn in `length` cells from (x, y)."""
@@ -50,17 +50,17 @@ class Canvas:
 
     def style_at(self, x: int, y: int) -> str | None:
         """Return the style of a cell, or None if nothing has been drawn in it."""
-        return self._cells[y][x][1] if x in self._cells[y] else None
+        return self._cells[y][x].style if x in self._cells[y] else None
 
     def character_at(self, x: int, y: int) -> str:
-        return self._cells[y].get(x, (" ", ""))[0]
+        return self._cells[y].get(x, Span(" "))[0]
 
     def overlay_style(self, x: int, y: int, length: int, style: str) -> None:
         """Layer `style` over `length` cells from (x, y), including empty ones."""
         cells = self._cells[y]
         for column in range(max(0, x), min(self.width, x + length)):
-            character, old_style = cells.get(column, (" ", ""))
-            cells[column] = (character, f"{old_style}+{style}" if old_style else style)
+            character, old_style = cells.get(column, Span(" "))
+            cells[column] = Span(character, f"{old_style}+{style}" if old_style else style)
 
     def to_rows(self) -> list[Row]:
         """Convert the grid to rows, merging adjacent cells of the same style."""
@@ -76,11 +76,11 @@ class Canvas:
             gap = " " * (x - end)
             if cell_style != style or gap:
                 if text:
-                    spans.append((text, style))
+                    spans.append(Span(text, style))
                 if gap:
-                    spans.append((gap, ""))
+                    spans.append(Span(gap))
                 text = ""
                 style = cell_style
             text = text + character
             end = x + 1
-        return (*spans, (text, style)) if text else tuple(spans)
+        return (*spans, Span(text, style)) if text else tuple(spans)

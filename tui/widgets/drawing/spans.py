@@ -55,12 +55,12 @@ def clip(row: Iterable[Span], width: int) -> Row:
         cells = len(text) if text.isascii() else cell_len(text)
         if cells > remaining:
             if remaining > 0:
-                kept.append((first_cells(text, remaining - 1) + ELLIPSIS, style))
+                kept.append(Span(first_cells(text, remaining - 1) + ELLIPSIS, style))
             elif kept:
                 last, last_style = kept[-1]
-                kept[-1] = (last[:-1] + ELLIPSIS, last_style)
+                kept[-1] = Span(last[:-1] + ELLIPSIS, last_style)
             break
-        kept.append((text, style))
+        kept.append(Span(text, style))
         remaining -= cells
     return tuple(kept)
 
@@ -85,13 +85,13 @@ def fit(rows: Sequence[Iterable[Span]], width: int, height: int, *, ascii: bool 
     shown = [clip(row, width) for row in rows[: max(0, height)]]
     if not ascii:
         return shown
-    return [tuple((text.translate(ASCII_TRANSLATION), style) for text, style in row) for row in shown]
+    return [tuple(Span(text.translate(ASCII_TRANSLATION), style) for text, style in row) for row in shown]
 
 
 def pad(spans: list[Span], column: int) -> None:
     """Append spaces up to `column`, or one space if the row already reaches it."""
     missing = column - width_of(spans)
-    spans.append((" " * max(1, missing), ""))
+    spans.append(Span(" " * max(1, missing)))
 
 
 def merge_spans(cells: Iterable[Span]) -> list[Span]:
@@ -101,12 +101,12 @@ def merge_spans(cells: Iterable[Span]) -> list[Span]:
     style = ""
     for text, cell_style in cells:
         if texts and cell_style != style:
-            spans.append(("".join(texts), style))
+            spans.append(Span("".join(texts), style))
             texts = []
         texts.append(text)
         style = cell_style
     if texts:
-        spans.append(("".join(texts), style))
+        spans.append(Span("".join(texts), style))
     return spans
 
 
@@ -116,8 +116,8 @@ def wrap_to_rows(
     """Wrap `text` after `prefix` with a hanging indent. Text beyond `lines_max` lines is replaced by an ellipsis."""
     available = max(8, width - cell_len(prefix))
     lines = _wrap_lines(text, available, lines_max)
-    first: Row = ((prefix, prefix_style), (lines[0], style))
-    return [first, *(((" " * cell_len(prefix), ""), (line, style)) for line in lines[1:])]
+    first: Row = (Span(prefix, prefix_style), Span(lines[0], style))
+    return [first, *((Span(" " * cell_len(prefix)), Span(line, style)) for line in lines[1:])]
 
 
 @lru_cache(maxsize=512)  # wrapping is slow, and the same text is shown in many frames
@@ -141,7 +141,7 @@ def fit_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, overflow_no
         if len(kept) + len(paragraph) >= height:
             break
         kept += paragraph
-    return [*kept, ((overflow_note, "dim"),)][:height]
+    return [*kept, (Span(overflow_note, "dim"),)][:height]
 
 
 def pack_into_lines(entries: Iterable[str], width: int, separator: str = "  ") -> list[str]:

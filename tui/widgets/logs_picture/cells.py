@@ -51,7 +51,7 @@ def draw_replaced(grid: Grid, replaced: Replaced) -> list[Span]:
     spans: list[Span] = []
     for column in grid.columns:
         if column.start < replaced.first_index:
-            spans.append((" " * (grid.cell_width + 1), ""))
+            spans.append(Span(" " * (grid.cell_width + 1)))
         elif column.start <= replaced.log.last_index:
             spans += _draw_cell(grid, replaced.log, column, OVERWRITTEN_MARK, "bad+tinted")
     return spans
@@ -61,7 +61,7 @@ def _draw_cell(grid: Grid, log: Log, column: range, mark: str, style: str) -> li
     padding = " " if grid.cell_width >= _PADDED_WIDTH_MIN else ""
     width = grid.cell_width - 1 - 2 * len(padding)
     text = Label(_word_cell(grid, log, column, is_narrow=not padding)).fitted(width)
-    return [(" ", ""), (f"{padding}{set_cell_size(text, width)}{mark}{padding}", style)]
+    return [Span(" "), Span(f"{padding}{set_cell_size(text, width)}{mark}{padding}", style)]
 
 
 def _word_cell(grid: Grid, log: Log, column: range, *, is_narrow: bool) -> tuple[str, ...]:
@@ -103,4 +103,4 @@ def write_note(standing: Standing, width: int) -> Span:
 
 
 def fit_note(wordings: Sequence[str], style: str, width: int) -> Span:
-    return next((f" {each}" for each in wordings if cell_len(each) < width), ""), style
+    return Span(next((f" {each}" for each in wordings if cell_len(each) < width), ""), style)

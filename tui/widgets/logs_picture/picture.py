@@ -87,9 +87,9 @@ class _Picture:
         has_commit_pointer = False
         for number, (side, bundles) in enumerate(zip(self._sides, self._bundles, strict=True)):
             if number:
-                yield _Need.WALL, [(" " + " PARTITION ".center(self._width - 2, "━"), "cut+bold")]
+                yield _Need.WALL, [Span(" " + " PARTITION ".center(self._width - 2, "━"), "cut+bold")]
             if side.heading is not None:
-                yield _Need.HEADING, [(f" {side.heading.fitted(self._width - 1)}", side.heading.style)]
+                yield _Need.HEADING, [Span(f" {side.heading.fitted(self._width - 1)}", side.heading.style)]
             for position, bundle in enumerate(bundles):
                 yield from [(_Need.SPACING, ())] if position else ()
                 yield from self._draw_bundle(bundle)
@@ -101,7 +101,7 @@ class _Picture:
             if diverges_at := min((each.diverges_at for each in standings if each.fate), default=0):
                 yield _Need.POINTER, self._point_at_divergence(diverges_at)
         if hidden := len(self._nodes) - sum(len(bundle) for side in self._bundles for bundle in side):
-            yield _Need.NODE, [(f" {count(hidden, 'node')} not shown", "warn")]
+            yield _Need.NODE, [Span(f" {count(hidden, 'node')} not shown", "warn")]
         if self._grid.columns:
             yield _Need.MARGIN, ()
             yield _Need.LEGEND, self._draw_legend()
@@ -113,13 +113,13 @@ class _Picture:
             first, last = column[0], column[-1]
             label = Label((f"{first}–{last}", f"to {last}", f"…{last}") if first < last else (str(first),))
             text += " " + label.fitted(width).center(width)
-        return self._add_details([(text, "axis")], {heading: heading for heading in self._details}, "axis")
+        return self._add_details([Span(text, "axis")], {heading: heading for heading in self._details}, "axis")
 
     def _add_details(self, spans: list[Span], values: dict[str, str], style: str) -> list[Span]:
         if not self._details:
             return spans
         text = "".join(" " * (width - cell_len(values[key])) + values[key] for key, width in self._details.items())
-        return [*spans, (" " * (self._right - width_of(spans)), ""), (text, style)]
+        return [*spans, Span(" " * (self._right - width_of(spans))), Span(text, style)]
 
     def _draw_bundle(self, bundle: Bundle) -> Iterator[_Line]:
         """Draw the shortest log of the bundle, so that all of its nodes have what is drawn."""
@@ -131,14 +131,14 @@ class _Picture:
             role = "pre-cand."
         spans = [
             node.cursor.margin,
-            (f"{node_glyph(state, self._ascii)} ", state),
-            (set_cell_size(_name_bundle(bundle), self._name_width), node.cursor.style_name("title")),
-            (set_cell_size(f" {role}", self._role_width), state),
+            Span(f"{node_glyph(state, self._ascii)} ", state),
+            Span(set_cell_size(_name_bundle(bundle), self._name_width), node.cursor.style_name("title")),
+            Span(set_cell_size(f" {role}", self._role_width), state),
         ]
         padding: list[Span] = []  # makes the cells three rows tall
         if standing := self._comparison.standings.get(node.name):
             drawn = cells.draw_log(self._grid, standing)
-            padding = [(" " * self._left, ""), *((" " * cell_len(text), style) for text, style in drawn)]
+            padding = [Span(" " * self._left), *(Span(" " * cell_len(text), style) for text, style in drawn)]
             spans += drawn
             spans.append(cells.write_note(standing, self._right - width_of(spans)))
         else:
@@ -150,10 +150,10 @@ class _Picture:
         yield _Need.NODE, self._add_details(spans, shared, "")
         yield _Need.PADDING, padding
         if len(bundle) > 1:
-            yield _Need.MEMBERS, [("   " + " ".join(each.name for each in bundle), "dim")]
+            yield _Need.MEMBERS, [Span("   " + " ".join(each.name for each in bundle), "dim")]
         if node.replaced is not None:
             spans = [
-                ("   └ had".ljust(self._left)[: self._left], "dim"),
+                Span("   └ had".ljust(self._left)[: self._left], "dim"),
                 *cells.draw_replaced(self._grid, node.replaced),
             ]
             wordings = (f"← overwritten {node.replaced.when}", "← overwritten")
@@ -187,7 +187,7 @@ class _Picture:
         entries += [("color", "text", "= term"), ("1–9", "text", "= entries 1 to 9, folded")]
         spans: list[Span] = []
         for symbol, style, meaning in entries:
-            entry = [(f" {symbol}", style), (f" {meaning}  ", "dim")]
+            entry = [Span(f" {symbol}", style), Span(f" {meaning}  ", "dim")]
             spans += entry if width_of([*spans, *entry]) <= self._width else ()
         return spans
 
@@ -215,4 +215,4 @@ def _name_bundle(bundle: Bundle) -> str:
 
 def _point(x: int, text: str, style: str, *, is_text_first: bool) -> Span:
     """Put an arrow at `x`, with `text` beside it."""
-    return (f"{text} ↑".rjust(x + 1) if is_text_first and len(text) < x else f"{' ' * x}↑ {text}"), style
+    return Span((f"{text} ↑".rjust(x + 1) if is_text_first and len(text) < x else f"{' ' * x}↑ {text}"), style)

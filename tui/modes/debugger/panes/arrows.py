@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 
 from tui.modes.debugger.panes.labels import first_fitting
-from tui.state import Row
+from tui.state import Row, Span
 
 
 class LineBuffer:
@@ -62,4 +62,4 @@ class LineBuffer:
         """Return the line from position `first_x` on, as (text, style) pairs."""
         styles = self._styles
         starts = [first_x, *[x for x in range(first_x + 1, self._width) if styles[x] != styles[x - 1]], self._width]
-        return tuple([("".join(self._text[x:end]), styles[x]) for x, end in pairwise(starts) if x < end])
+        return tuple([Span("".join(self._text[x:end]), styles[x]) for x, end in pairwise(starts) if x < end])

@@ -21,7 +21,7 @@ from tui.widgets.drawing.spans import fit, width_of
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
     if selection.debugger_state(ui).notice == LOADING_NOTICE or not (branch.step_count or branch.is_finished):
-        return fit([[(" loading …", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[Span(" loading …", "dim")]], width, height, ascii=ui.ascii)
     step = selection.selected_step(view, ui)
     traced = [node for node in branch.nodes if branch.trace.gap_at(node, step) is None]
     states = {node: lifelines.node_at_step(branch.trace, node, step) for node in branch.nodes}
@@ -34,22 +34,25 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     parts: list[Span] = []
     for stale_text in ("is a stale leader of term {}", "is a stale leader"):
         parts = [
-            (f"{node} {(stale_text if is_stale else 'leads term {}').format(term)}", "stale" if is_stale else "leader")
+            Span(
+                f"{node} {(stale_text if is_stale else 'leads term {}').format(term)}",
+                "stale" if is_stale else "leader",
+            )
             for term, node, is_stale in leaders
         ]
-        parts = parts or [(_describe_missing_leader(branch, step, states), "warn")]
+        parts = parts or [Span(_describe_missing_leader(branch, step, states), "warn")]
         parts += render_violation(branch, step)
         if traced:
-            parts.append((committed, "text"))
+            parts.append(Span(committed, "text"))
         if _fits_in_line(parts, width):
             break
-    holds = ("all invariants hold" if branch.is_finished else "no violation so far", "good")
+    holds = Span("all invariants hold" if branch.is_finished else "no violation so far", "good")
     if view.reenactment is not None:  # its clients differ, so it can miss a violation of the live run
-        holds = ("no simulated violation", "text")
+        holds = Span("no simulated violation", "text")
     if not branch.violation and _fits_in_line([*parts, holds], width):
         parts.append(holds)
-    spans = [span for part in parts for span in ((" · ", "line"), part)]
-    return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
+    spans = [span for part in parts for span in (Span(" · ", "line"), part)]
+    return fit([[Span(" "), *spans[1:]]], width, height, ascii=ui.ascii)
 
 
 def render_violation(branch: Branch, step: int) -> list[Span]:
@@ -63,11 +66,11 @@ def render_violation(branch: Branch, step: int) -> list[Span]:
     unexpected = [(at, check) for at, check in violations if check.check_name not in trace.expected_violations]
     if violations and not unexpected:
         settings = [trace.expected_violations[check.check_name] for at, check in violations if at <= step]
-        return [(f"expected with {settings[-1]} off: its check fails", "text")] if settings else []
+        return [Span(f"expected with {settings[-1]} off: its check fails", "text")] if settings else []
     if so_far := [check for at, check in unexpected if at <= step]:
         text = format_violation(so_far[-1].check_name, so_far[-1].evidence)
-        return [(f"✖ {trace.protocols.name_servers(text)}", "bad")]
-    return [(f"invariant violated at step {unexpected[0][0]:,}", "warn")] if unexpected else []
+        return [Span(f"✖ {trace.protocols.name_servers(text)}", "bad")]
+    return [Span(f"invariant violated at step {unexpected[0][0]:,}", "warn")] if unexpected else []
 
 
 def _describe_missing_leader(branch: Branch, step: int, states: Mapping[NodeId, lifelines.NodeAtStep]) -> str:

@@ -47,7 +47,7 @@ _MARK_X = 8  # x position of the selection, cause or effect mark
 _GUTTER_WIDTH = 10  # terminal columns left of the diagram, for the timestamp and the mark
 HEADING_INTERVAL_ROWS = 40  # rows between repeated headings in an export
 _COMPARISON_CONTEXT_ROWS = 3  # rows shown above the selection when two branches are compared
-_MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}
+_MARKS = {"here": Span("▸", "marked"), "cause": Span("↑", "accent"), "effect": Span("↓", "good")}
 # A log line's own timestamp, or the fields before its JSON message, would fill a narrow row. MESSAGE shows them.
 _LOG_PREFIX = re.compile(r'(?<=“)(?:\{.*?"(?:msg|message)":|.{0,30}?\d\d:\d\d:\d\d\S* )')
 _NOTE_STYLES = {"log": "text", "suspicion": "warn", "history": "accent"}
@@ -62,7 +62,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branch = view.branch
     visible = selection.visible_rows(view, ui)
     if not visible:
-        return fit([(("loading …", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(Span("loading …", "dim"),)], width, height, ascii=ui.ascii)
     selected_index = selection.selected_index(view, ui)
     layout = shown_nodes.lay_out_visible_nodes(
         view, ui, branch, _GUTTER_WIDTH, width, _nodes_involved(branch, visible[selected_index])
@@ -116,7 +116,7 @@ def render_comparison_side(
     branch = branches[branch_index]
     row = selection.selected_row(view, ui)
     if row is None:
-        return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(Span("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     pairs = branch_alignment.align_rows(*branches, selection.debugger_state(ui).expanded_folds)
     selected_side = branches.index(view.branch)
     selected_index = next((index for index, pair in enumerate(pairs) if pair[selected_side] is row), 0)
@@ -176,9 +176,9 @@ def _draw_row(
     branch: Branch, row: DiagramRow, layout: ColumnLayout, width: int, mark: str, selected_message: int
 ) -> Row:
     """Draw a row. `mark` is a key of `_MARKS` or "", and `selected_message` is a message ID to highlight or 0."""
-    time = (f"{row.at_us / SECOND:.4f}"[:_TIMESTAMP_WIDTH].ljust(_MARK_X), "dim")
-    spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.trace, row, layout, width, selected_message))
-    return tuple([(text, f"{style or 'text'}+selected") for text, style in spans]) if mark == "here" else spans
+    time = Span(f"{row.at_us / SECOND:.4f}"[:_TIMESTAMP_WIDTH].ljust(_MARK_X), "dim")
+    spans = (time, _MARKS.get(mark, Span(" ")), *_draw_events(branch.trace, row, layout, width, selected_message))
+    return tuple([Span(text, f"{style or 'text'}+selected") for text, style in spans]) if mark == "here" else spans
 
 
 @lru_cache(maxsize=512)  # past events never change, even in a live cluster
@@ -200,7 +200,7 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: ColumnLayout, width: 
         text = trace.protocols.name_servers(describe_input(trace.protocols, row.turns[0]))
         if len(text) > width - _GUTTER_WIDTH:
             text = _LOG_PREFIX.sub("…", text, count=1)
-        return ((f" {text}", _NOTE_STYLES[note.kind]),)
+        return (Span(f" {text}", _NOTE_STYLES[note.kind]),)
     elif row.kind == LOCAL_EVENT:  # a state change that no message triggered
         _draw_local_event(line, trace, row.turns[0], layout, width)
     elif row.kind == HELD and len(row.messages) > 1:  # messages held at a breakpoint
@@ -263,16 +263,16 @@ def state_change_glyph(turn: Turn) -> Span:
     role = turn.change("role")
     leader = turn.change("leader")
     if role is not None and role.after == "leader":
-        return "★", "leader"
+        return Span("★", "leader")
     if role is not None and role.after in ("candidate", "precandidate"):
-        return "▲", "candidate"
+        return Span("▲", "candidate")
     if turn.truncated_range is not None:  # the node truncated its log
-        return "!", "bad"
+        return Span("!", "bad")
     if role is not None and role.after in ("observer", "learner"):
-        return "○", str(role.after)
+        return Span("○", str(role.after))
     if role is not None or (leader is not None and leader.after is not None):
-        return "●", "follower"
-    return ("•", "warn") if labels.gossip_event_labels(turn) else ("", "")
+        return Span("●", "follower")
+    return Span("•", "warn") if labels.gossip_event_labels(turn) else Span("")
 
 
 def _draw_held_queue(
@@ -313,12 +313,12 @@ def _draw_messages(
             names,
             layout,
             style,
-            arrowhead={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind),
+            arrowhead={LOSS: Span("✗", "bad"), HELD: Span("‖", "warn")}.get(row.kind),
             endpoint_nodes=endpoints,
         )
     for turn in row.turns:
         glyph = state_change_glyph(turn)
-        if glyph[0] and turn.node in layout.x_by_node:
+        if glyph.text and turn.node in layout.x_by_node:
             line.put(layout.x_by_node[turn.node], *glyph)
     if len(drawable) < len(sent_messages):
         line.put(max(layout.x_by_node.values()) + 2, f"+ {len(sent_messages) - len(drawable)}", "dim")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import wrap_to_rows
 
 # The notice with which a re-enactment opens. Like any notice, it lasts until the next key.
@@ -26,4 +26,4 @@ def render_introduction(view: DebugView, ui: UiState, width: int) -> list[Row]:
     if details:
         rows += wrap_to_rows(" ".join(details), width - 2, "text", prefix=" ", lines_max=_DETAIL_LINES_MAX)
     way_back = ", or esc to go back" if ui.has_lab else ""
-    return [*rows, ((f" {INVITATION}, ↑ ↓ to step through the run{way_back}.", "accent"),)]
+    return [*rows, (Span(f" {INVITATION}, ↑ ↓ to step through the run{way_back}.", "accent"),)]

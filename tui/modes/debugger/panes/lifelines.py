@@ -44,7 +44,7 @@ class NodeAtStep(msgspec.Struct, frozen=True):
     @property
     def lifeline(self) -> Span:
         """The glyph and style of the node's lifeline."""
-        return LIFELINE_GLYPHS.get(self.state, "│"), term_style(self.term)
+        return Span(LIFELINE_GLYPHS.get(self.state, "│"), term_style(self.term))
 
 
 class PartitionSides(msgspec.Struct, frozen=True):
@@ -179,7 +179,7 @@ def render_headings(
         term = state.term if traced else "?"
         if trace.protocols.has_user_nodes:
             name = trace.protocols.name_servers(node)
-            labels.append(_render_user_node_heading(node, name, x, state, (glyph, style), layout.spacing, width))
+            labels.append(_render_user_node_heading(node, name, x, state, Span(glyph, style), layout.spacing, width))
             continue
         if in_full:
             text = f"{node} {glyph} term {term}"
@@ -187,7 +187,7 @@ def render_headings(
             text = f"{node}{glyph}{term}"
         else:
             text = f"{node} {glyph} t{term}"
-        labels.append((max(0, x - len(node) - 1), (text, style)))
+        labels.append((max(0, x - len(node) - 1), Span(text, style)))
     return labels
 
 
@@ -197,8 +197,8 @@ def _render_user_node_heading(
     """Return the x position and text of one heading in a run of user-supplied nodes."""
     if not is_node(node):
         text = name[: max(1, spacing - 1)]
-        return min(x - len(text) // 2, width - len(text)), (text, "dim")
+        return min(x - len(text) // 2, width - len(text)), Span(text, "dim")
     if len(name) > (room := max(spacing, COLUMN_GAP_MIN) - 3):
         name = f"{name[: room - 2]}…{name[-1]}"  # the servers of a group differ in their last character
     term = f" t{state.term}" if state.term and spacing > len(name) + 6 else ""
-    return max(0, x - len(name) - 1), (f"{name} {glyph[0]}{term}", glyph[1])
+    return max(0, x - len(name) - 1), Span(f"{name} {glyph.text}{term}", glyph.style)

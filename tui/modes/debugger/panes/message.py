@@ -27,7 +27,7 @@ from cluster.telemetry.tracing.input_kinds import DISK
 from cluster.telemetry.tracing.turns import FIELDS, FieldChange, Turn, Value
 from tui.modes.debugger.panes import causality, labels, question_state, selection
 from tui.modes.debugger.view import DebugView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 _LABEL_WIDTH = 10  # in terminal columns
@@ -73,8 +73,8 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
         yield from wrap_to_rows(
             f"expands these {len(row.folded_rows):,} rows; esc collapses them", width, "dim", "enter ", "key"
         )
-        yield from [((f"{number:>8,}  ", "text"), (kind, "dim")) for kind, number in kinds.most_common()]
-        yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
+        yield from [(Span(f"{number:>8,}  ", "text"), Span(kind, "dim")) for kind, number in kinds.most_common()]
+        yield from [(Span(f"{lost:>8,}  ", "bad"), Span("lost", "dim"))] if lost else []
         return
     number = selection.selected_message(view, ui)
     message_record = trace.find_message(number)
@@ -82,7 +82,7 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
     if message_record is not None:
         yield from _render_delivery_rows(trace, message_record, width)
     elif turn is not None:
-        yield ((describe_input(PROTOCOLS, turn), "title"),)
+        yield (Span(describe_input(PROTOCOLS, turn), "title"),)
     if turn is not None:
         yield from _render_receiver_changes(turn, width, has_other_state=bool(state))
         yield from _render_unchanged_fields(trace, turn)
@@ -91,7 +91,11 @@ def _render_message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[R
 def _render_delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -> Iterator[Row]:
     sent = message_record.sent
     sending_turn = trace.sending_turn(sent.number)
-    yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
+    yield (
+        Span(f"{sent.kind} ", "title"),
+        Span(f"m{sent.number}  ", "dim"),
+        Span(f"{sent.sender} → {sent.receiver}", "accent"),
+    )
     reason = f": “{labels.describe_vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
     yield from wrap_to_rows(describe_message_fields(PROTOCOLS, sent) + reason, width, "text", lines_max=3)
     disk_note = "  after a disk write" if sending_turn is not None and sending_turn.input_kind == DISK else ""
@@ -121,7 +125,7 @@ def _render_receiver_changes(turn: Turn, width: int, *, has_other_state: bool) -
     for text in describe_match_changes(turn):
         yield from wrap_to_rows(text, width, "title")
     if not (changes or turn.match_changes or has_other_state or PROTOCOLS.describe_events(turn)):
-        yield (("", ""), (f"{turn.node}: no state change", "dim"))
+        yield (Span(""), Span(f"{turn.node}: no state change", "dim"))
     for changed in changes:
         yield _render_field_change(turn, changed)
     for text in describe_sent_messages(PROTOCOLS, turn):
@@ -135,17 +139,17 @@ def _render_unchanged_fields(trace: RunTrace, turn: Turn) -> Iterator[Row]:
         if turn.change(field) is None and not field.endswith("_us"):
             value = _format_value(trace.value(turn.node, field, turn.step))
             yield (
-                (f"{turn.node} {_FIELD_DISPLAY_NAMES.get(field, field)}".ljust(_LABEL_WIDTH + 7), "dim"),
-                (value, "text"),
+                Span(f"{turn.node} {_FIELD_DISPLAY_NAMES.get(field, field)}".ljust(_LABEL_WIDTH + 7), "dim"),
+                Span(value, "text"),
             )
 
 
 def _render_field_change(turn: Turn, changed: FieldChange) -> Row:
     name = _FIELD_DISPLAY_NAMES.get(changed.field, changed.field)
     return (
-        (f"{turn.node} {name}".ljust(_LABEL_WIDTH + 7), "dim"),
-        (f"{_format_value(changed.before)} → ", "dim"),
-        (_format_value(changed.after), "title"),
+        Span(f"{turn.node} {name}".ljust(_LABEL_WIDTH + 7), "dim"),
+        Span(f"{_format_value(changed.before)} → ", "dim"),
+        Span(_format_value(changed.after), "title"),
     )
 
 

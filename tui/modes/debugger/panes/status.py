@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
 
@@ -14,7 +14,9 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     search = _render_search(ui)
     match = search if selection.debugger_state(ui).match_text else ()  # the pattern, if one of its matches is selected
     names = _render_branch_names(view)
-    change: Row = ((f"  {view.current_name}: {view.branch.fork_command}", "text"),) if view.branch.fork_command else ()
+    change: Row = (
+        (Span(f"  {view.current_name}: {view.branch.fork_command}", "text"),) if view.branch.fork_command else ()
+    )
     variants = (
         message + position + search + names + change,
         message + position + match + names + change,
@@ -24,7 +26,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         change or match,
     )
     row = next((variant for variant in variants if width_of(variant) <= width), variants[-1])
-    return fit([row or [("", "")]], width, height, ascii=ui.ascii)
+    return fit([row or [Span("")]], width, height, ascii=ui.ascii)
 
 
 def _render_message(view: DebugView, ui: UiState) -> tuple[Row, Row]:
@@ -34,21 +36,23 @@ def _render_message(view: DebugView, ui: UiState) -> tuple[Row, Row]:
     record = view.branch.trace.find_message(number)
     if row is None or record is None:
         return (), ()
-    message: Row = ((" message ", "dim"), (f"m{number} {record.sent.sender} → {record.sent.receiver}", "text"))
+    message: Row = (Span(" message ", "dim"), Span(f"m{number} {record.sent.sender} → {record.sent.receiver}", "text"))
     if len(row.messages) < 2:
         return message, ()
-    return message, ((f" ({row.messages.index(number) + 1} of {len(row.messages)}, ← → to select)", "dim"),)
+    return message, (Span(f" ({row.messages.index(number) + 1} of {len(row.messages)}, ← → to select)", "dim"),)
 
 
 def _render_search(ui: UiState) -> Row:
     if not ui.filter:
         return ()
     position = selection.debugger_state(ui).match_text
-    return ("   search ", "dim"), (ui.filter, "accent"), (f" {position}" if position else "", "text")
+    return Span("   search ", "dim"), Span(ui.filter, "accent"), Span(f" {position}" if position else "", "text")
 
 
 def _render_branch_names(view: DebugView) -> Row:
     if len(view.branches) < 2:
         return ()
-    names = ((f"{branch.name} ", "marked" if branch.name == view.current_name else "text") for branch in view.branches)
-    return ("   branches ", "dim"), *names
+    names = (
+        Span(f"{branch.name} ", "marked" if branch.name == view.current_name else "text") for branch in view.branches
+    )
+    return Span("   branches ", "dim"), *names

@@ -15,7 +15,7 @@ from tui.modes.lab.panes.gossip import picture as gossip
 from tui.modes.lab.panes.live import topology
 from tui.modes.lab.panes.raft import logs
 from tui.modes.lab.state import LabState
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip
 
 _RENDERERS = {
@@ -24,7 +24,11 @@ _RENDERERS = {
     Picture.GOSSIP: gossip.rows,
     Picture.PHI: phi.rows,
 }
-_RUMOUR_HINT: Row = ((" Type ", "dim"), (":rumor", "key"), (" to start a rumor at this step, in a new branch.", "dim"))
+_RUMOUR_HINT: Row = (
+    Span(" Type ", "dim"),
+    Span(":rumor", "key"),
+    Span(" to start a rumor at this step, in a new branch.", "dim"),
+)
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:

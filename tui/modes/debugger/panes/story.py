@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from tui.modes.debugger.panes.selection import debugger_state
 from tui.modes.debugger.view import Branch, DebugView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, window_around, wrap_to_rows
 
 _NumberedRow = tuple[int | None, Row]  # with the index of the story's line that it belongs to
@@ -35,7 +35,7 @@ def list_visible(view: DebugView, ui: UiState, width: int, height: int) -> list[
         note = f"  … {len(numbered) - window.stop + 1} more lines: press ↓"
         if not ui.zoom:
             note += ", or z to zoom"
-        visible[-1:] = [(None, ((note, "dim"),))]
+        visible[-1:] = [(None, (Span(note, "dim"),))]
     return visible
 
 
@@ -55,7 +55,7 @@ def render_story(branch: Branch, width: int, selected: int | None = None) -> Ite
         prefix = f"{'▸' if index == selected else ' '} {line.time:>{time_width}}  "
         wrapped = wrap_to_rows(line.text, width, "bad" if line.is_wrong else "text", prefix, "accent")
         if line.rerun:
-            joined = (*wrapped[-1], (f"  ← {line.rerun}", "warn"))
+            joined = (*wrapped[-1], Span(f"  ← {line.rerun}", "warn"))
             if width_of(joined) <= width:
                 wrapped[-1] = joined
             else:
@@ -63,7 +63,7 @@ def render_story(branch: Branch, width: int, selected: int | None = None) -> Ite
         for row in wrapped:
             yield (
                 index,
-                tuple((text, f"{style or 'text'}+selected") for text, style in row) if index == selected else row,
+                tuple(Span(text, f"{style or 'text'}+selected") for text, style in row) if index == selected else row,
             )
     for remark in story.remark.splitlines():
         yield from wrap_sentence(remark, "dim")

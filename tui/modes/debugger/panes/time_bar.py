@@ -29,14 +29,14 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """
     branch = view.branch
     if view.is_live and not branch.step_count:  # still loading: the bar would show a run without a leader
-        return fit([[("", "")]], width, height)
+        return fit([[Span("")]], width, height)
     at_us = selection.selected_time_us(view, ui)
     length_s = ceil(branch.length_us / 100_000) / 10  # rounded up, so that no step is later than the end
     times = f" {at_us / 1e6:.3f} of {length_s:.1f} s "
     bar_width = max(1, width - len(times) - 1)
     line = list(_draw_bar(branch, bar_width, ui.filter))
-    line[_column_at(at_us, branch, bar_width)] = ("●", "marked")
-    return fit([((" ", ""), *line, (times, "text"))], width, height, ascii=ui.ascii)
+    line[_column_at(at_us, branch, bar_width)] = Span("●", "marked")
+    return fit([(Span(" "), *line, Span(times, "text"))], width, height, ascii=ui.ascii)
 
 
 def _column_at(at_us: int, branch: Branch, width: int) -> int:
@@ -69,20 +69,20 @@ def _draw_bar(branch: Branch, width: int, pattern_text: str) -> tuple[Span, ...]
         leads = list(dropwhile(lambda lead: not lead[1], leads))
     # Many user-supplied protocols have no leader, or no terms.
     has_terms = not trace.protocols.has_user_nodes or any(term for _, term in leads)
-    leaderless = ("▒", "warn") if has_terms else ("─", "line")
+    leaderless = Span("▒", "warn") if has_terms else Span("─", "line")
     line: list[Span] = [leaderless] * width
     spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (branch.length_us, 0)])]
     for began_us, until_us, term in sorted(spans, key=lambda span: not span[2]):
         first = _column_at(began_us, branch, width)
         last = _column_at(until_us, branch, width)
         for cell in range(first, last + 1):
-            line[cell] = ("━", term_style(term)) if term else leaderless
+            line[cell] = Span("━", term_style(term)) if term else leaderless
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
         if term and term != before:
-            line[min(width - 1, _column_at(at_us, branch, width) + 1)] = (term_mark(term), term_style(term))
+            line[min(width - 1, _column_at(at_us, branch, width) + 1)] = Span(term_mark(term), term_style(term))
     fault_times = [external.event.at_us for external in trace.events if isinstance(external.event, FaultBegan)]
     for at_us in matches.match_times(branch, pattern_text) if pattern_text else fault_times:
-        line[_column_at(at_us, branch, width)] = ("┼", "title")
+        line[_column_at(at_us, branch, width)] = Span("┼", "title")
     return tuple(line)
 
 

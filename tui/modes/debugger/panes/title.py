@@ -30,29 +30,33 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         if branch.parent or view.is_saved_branch:
             description = "with your change"
     parts: list[list[Span]] = [
-        [(badge, "badge"), (f" {description}", "title")],
-        *([[(f"line {branch.line_of_step(step)}", "title")]] if branch.line_of_step else []),
+        [Span(badge, "badge"), Span(f" {description}", "title")],
+        *([[Span(f"line {branch.line_of_step(step)}", "title")]] if branch.line_of_step else []),
         [
-            (f"step {step:,}", "title"),
-            (f" of {branch.step_count:,}" if branch.is_finished else "", "dim"),
+            Span(f"step {step:,}", "title"),
+            Span(f" of {branch.step_count:,}" if branch.is_finished else "", "dim"),
         ],
-        [(at, "text")],
+        [Span(at, "text")],
         *(
             []
             if view.is_live or state.is_timeline_tab or branch.line_of_step
-            else [[("branch ", "dim"), (branch.name, "title" if branch.parent else "text")]]
+            else [[Span("branch ", "dim"), Span(branch.name, "title" if branch.parent else "text")]]
         ),
-        *([] if state.is_timeline_tab and width < _PROGRAM_NAME_WIDTH_MIN else [[(count(node_count, "node"), "dim")]]),
+        *(
+            []
+            if state.is_timeline_tab and width < _PROGRAM_NAME_WIDTH_MIN
+            else [[Span(count(node_count, "node"), "dim")]]
+        ),
     ]
     if view.reenactment is not None and ui.has_lab:
-        parts.insert(1, [("esc", "key"), (" back", "dim")])
+        parts.insert(1, [Span("esc", "key"), Span(" back", "dim")])
     free_width = title_width(ui, width) if state.is_timeline_tab else width
     if not (state.is_timeline_tab or view.reenactment) or width >= _PROGRAM_NAME_WIDTH_MIN:
-        parts.insert(0, [("faultline", "title")])
-    spans: list[Span] = [(" ╱╱ ", "accent"), *parts[0]]
+        parts.insert(0, [Span("faultline", "title")])
+    spans: list[Span] = [Span(" ╱╱ ", "accent"), *parts[0]]
     if width_of(spans) > free_width:
-        spans = [(f" {description}", "title")]  # the current tab already names the screen
+        spans = [Span(f" {description}", "title")]  # the current tab already names the screen
     for part in parts[1:]:
         if width_of(part) and width_of([*spans, *part]) + 3 <= free_width:
-            spans += [(" │ ", "line"), *part]
+            spans += [Span(" │ ", "line"), *part]
     return fit([with_tabs(spans, ui, width) if state.is_timeline_tab else spans], width, height, ascii=ui.ascii)

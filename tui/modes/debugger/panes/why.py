@@ -10,7 +10,7 @@ from __future__ import annotations
 from cluster.debugger.diagrams.diagram_rows import FOLD, is_first_start, is_violation_row
 from tui.modes.debugger.panes import causality, selection, story
 from tui.modes.debugger.view import DebugView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
 
 WHY_PANE = 3  # the pane's number, as in `UiState.pane`
@@ -35,7 +35,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if conclusion := causality.why_conclusion(view, ui):
         lines += wrap_to_rows(conclusion, width, "accent", lines_max=max(1, height - 2))
     elif view.command:
-        lines.append(((view.command, "accent"),))
+        lines.append((Span(view.command, "accent"),))
     focus = 0
     for index, (prefix, text) in enumerate(entries):
         marked = index == selected and ui.pane == WHY_PANE
@@ -96,7 +96,7 @@ def _visible_lines(lines: list[Row], first_line: int, height: int, ui: UiState) 
     more = len(lines) - first_line - height
     if more > 0 and height >= _OVERFLOW_COUNT_HEIGHT_MIN:
         shown[-1] = (
-            (f"{'':{_STEP_COLUMN_WIDTH}}… {count(more + 1, 'more line')}: ", "dim"),
-            ("↓" if ui.pane == WHY_PANE else "w ↓", "key"),
+            Span(f"{'':{_STEP_COLUMN_WIDTH}}… {count(more + 1, 'more line')}: ", "dim"),
+            Span("↓" if ui.pane == WHY_PANE else "w ↓", "key"),
         )
     return shown

@@ -13,7 +13,7 @@ from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
 from tui.shell.painting.painter import Painter
 from tui.shell.screen import ModeScreen
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import draw_bar, fit, merge_spans, window_around, wrap_to_rows
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
@@ -34,10 +34,10 @@ class QuestionScreen(Overlay):
 
     def render_header(self, ui: UiState) -> Row:
         result = self._dialog.result
-        remark = ("  simulated", "dim")
+        remark = Span("  simulated", "dim")
         if result is not None and any(note.code == DIFFERS_FROM_LIVE for note in result.what_if.notes):
-            remark = ("  the simulation differs from the live run", "warn")
-        return (("WHAT IF", "title"), remark)
+            remark = Span("  the simulation differs from the live run", "warn")
+        return (Span("WHAT IF", "title"), remark)
 
     def render_footer(self, rows_below: int) -> Row:
         hints = [("↑↓", "choose"), ("enter", "ask"), ("esc", "close")]
@@ -49,7 +49,7 @@ class QuestionScreen(Overlay):
             hints = [("esc", "cancel")]
         spans = []
         for key, effect in hints:
-            spans += [("  ", "dim"), (f"{key} ", "key"), (effect, "dim")]
+            spans += [Span("  ", "dim"), Span(f"{key} ", "key"), Span(effect, "dim")]
         return tuple(spans[1:])
 
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
@@ -63,18 +63,20 @@ class QuestionScreen(Overlay):
         elif dialog.menu is not None:
             rows = self._render_menu(dialog.menu, width, height)
         else:
-            rows = [(("Looking for the fault …", "dim"),)]
+            rows = [(Span("Looking for the fault …", "dim"),)]
         return fit(rows, width, ROWS_MAX, ascii=ui.ascii)
 
     def _render_menu(self, menu: Menu, width: int, height: int) -> list[Row]:
         dialog = self._dialog
-        rows = [*wrap_to_rows(menu.heading, width, "accent"), (), (("What would have happened", "title"),)]
+        rows = [*wrap_to_rows(menu.heading, width, "accent"), (), (Span("What would have happened", "title"),)]
         below = wrap_to_rows(f"As a command: {menu.choices[dialog.index].command}", width, "dim")
         if dialog.error:
             below = wrap_to_rows(dialog.error, width, "warn")
         for index in window_around(len(menu.choices), dialog.index, height - len(rows) - len(below) - 1):
             label = menu.choices[index].label
-            rows.append(((f"▸ {label} ", "title+selected"),) if index == dialog.index else ((f"  {label}", "text"),))
+            rows.append(
+                (Span(f"▸ {label} ", "title+selected"),) if index == dialog.index else (Span(f"  {label}", "text"),)
+            )
             self._choice_by_line[len(rows)] = index
         return [*rows, (), *below]
 
@@ -136,7 +138,7 @@ def _render_progress(dialog: QuestionDialog, width: int, ui: UiState) -> list[Ro
     )
     bar = draw_bar(done / max(1, total), _PROGRESS_WIDTH, ascii=ui.ascii)
     question = dialog.asked[0].upper() + dialog.asked[1:]
-    return [*wrap_to_rows(f"{question} …", width, "accent"), (), ((bar, "accent+tinted"),), ((text, "dim"),)]
+    return [*wrap_to_rows(f"{question} …", width, "accent"), (), (Span(bar, "accent+tinted"),), (Span(text, "dim"),)]
 
 
 def render_answer(answer: Answer, width: int, height: int, *, has_colour: bool) -> list[Row]:
@@ -148,11 +150,11 @@ def render_answer(answer: Answer, width: int, height: int, *, has_colour: bool) 
     notes = list_notes(answer, is_warning=False)
     footnotes = wrap_to_rows(" ".join(notes), width, "dim", lines_max=_SENTENCE_LINES_MAX) if notes else []
     chart = draw_chart(answer, width, height - len(rows) - len(table) - len(footnotes), is_filled=has_colour)
-    rows += [tuple(merge_spans(row)) for row in ([], *table, [], *chart)]
+    rows += [tuple(merge_spans(map(Span._make, row))) for row in ([], *table, [], *chart)]
     if footnotes:
         rows += [(), *footnotes]
     if len(rows) + 2 <= height and len(_LEGEND) <= width:
-        rows += [*([] if footnotes else [()]), ((_LEGEND, "dim"),)]
+        rows += [*([] if footnotes else [()]), (Span(_LEGEND, "dim"),)]
     while len(rows) > height and () in rows:
         rows.remove(())
     return rows

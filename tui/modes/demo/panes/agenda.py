@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from cluster.text.durations import format_minutes
 from tui.modes.demo.state import DemoState
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.drawing.spans import count, fit
 
 INDENT = "   "
@@ -23,7 +23,7 @@ def render_agenda(demo: DemoState, width: int, height: int) -> list[Row]:
     list_height = max(1, height - 3)
     first = max(0, min(demo.agenda_cursor - list_height // 2, len(demo.slugs) - list_height))
     lines = [_render_entry(demo, index) for index in range(first, min(len(demo.slugs), first + list_height))]
-    return fit([(), ((INDENT, ""), (head, "dim")), (), *lines], width, height)
+    return fit([(), (Span(INDENT), Span(head, "dim")), (), *lines], width, height)
 
 
 def _render_entry(demo: DemoState, index: int) -> Row:
@@ -34,7 +34,7 @@ def _render_entry(demo: DemoState, index: int) -> Row:
     start_time = "now" if index == demo.agenda_index else format_minutes(index * demo.incident_duration_s)
     style = "title" if selected else "text" if index >= demo.agenda_index else "dim"
     return (
-        (" ▸ " if selected else INDENT, "accent"),
-        (f"{start_time:>5}   ", "good" if index == demo.agenda_index else "dim"),
-        (first + dot.strip(), style),
+        Span(" ▸ " if selected else INDENT, "accent"),
+        Span(f"{start_time:>5}   ", "good" if index == demo.agenda_index else "dim"),
+        Span(first + dot.strip(), style),
     )

@@ -13,11 +13,11 @@ from scenarios.watch.demo import current_caption
 from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.steps import describe_fixed_run_start, hide_runs_during_restart
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.panes.wording.progress_text import Sentence, describe_progress
+from tui.modes.incidents.panes.wording.progress_text import describe_progress
 from tui.modes.incidents.setting_values import describe_changes
 from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS, FIXED, VARIANTS
 from tui.modes.incidents.view import IncidentView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
 # V is not offered: if the incident has a recording, the demo switches to it without being asked.
@@ -41,20 +41,20 @@ def _wrap_sentences(sentences: list[str], style: str, width: int, lines_max: int
     return wrap_to_rows(" ".join(sentences), width - 1, style, " ", lines_max=lines_max)
 
 
-def _choose_sentence(view: IncidentView, ui: UiState) -> Sentence:
+def _choose_sentence(view: IncidentView, ui: UiState) -> Span:
     demo = ui.mode_state(DemoState)
     if not demo.slugs or demo.agenda_cursor >= 0 or view.incident is None or view.incident.slug != demo.slug:
-        return "", ""
+        return Span("")
     match demo.step:
         case "question":
             run = view.runs.get(BROKEN)
-            return _describe_run(view, BROKEN) if run is not None and run.lost_reason else ("", "")
+            return _describe_run(view, BROKEN) if run is not None and run.lost_reason else Span("")
         case "remedies":
             return _describe_trial(demo)
         case "lesson":
             return _compare_results(view)
         case _ if demo.moment is not None:
-            return _find_caption(view, demo.moment, is_still=True), "title"
+            return Span(_find_caption(view, demo.moment, is_still=True), "title")
         case variant:
             return _describe_run(view, variant)
 
@@ -65,69 +65,71 @@ def _find_caption(view: IncidentView, run: RunView, *, is_still: bool = False) -
     return current_caption(run, view.incident.demo, view.incident.violation_rule, is_still=is_still)
 
 
-def _describe_run(view: IncidentView, variant: str) -> Sentence:
+def _describe_run(view: IncidentView, variant: str) -> Span:
     """Describe one run, with a caption from the incident spec if one applies, or else by its progress or verdict."""
     run = view.runs.get(variant)
     if variant in view.queued_variants:
-        return (
+        return Span(
             f"The run starts {describe_fixed_run_start(view)}: "
             "this incident is too timing-sensitive to run both variants at once.",
             "dim",
         )
     if run is None:
-        return "The run is starting.", "dim"
+        return Span("The run is starting.", "dim")
     caption = _find_caption(view, run)
     if caption and (run.outcome is None or run.outcome.verdict == EXPECTED_VERDICTS[variant]) and not run.lost_reason:
-        return caption, "title"
+        return Span(caption, "title")
     if not run.is_over:
         no_active_fault = variant == FIXED and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
         return (
-            ("This run repeats the same scenario with the fix applied.", "text")
+            Span("This run repeats the same scenario with the fix applied.", "text")
             if no_active_fault
             else describe_progress(view, variant, run)
         )
     if run.outcome is None:
-        return f"The {variant_name(variant)} run ended without a verdict: {run.lost_reason}. {RETRY_HINT}", "warn"
+        return Span(f"The {variant_name(variant)} run ended without a verdict: {run.lost_reason}. {RETRY_HINT}", "warn")
     verdict = run.outcome.verdict
     violations = run.outcome.violations
     if verdict == "FAIL" and violations.evidence:
-        return f"The run had {count(violations.count, 'violation')}. Example: {violations.evidence[0].text}", "bad"
+        return Span(
+            f"The run had {count(violations.count, 'violation')}. Example: {violations.evidence[0].text}", "bad"
+        )
     if verdict == "PASS" and variant == BROKEN:
-        return f"The broken run passed: the bug did not occur this time. {RETRY_HINT}", "warn"
+        return Span(f"The broken run passed: the bug did not occur this time. {RETRY_HINT}", "warn")
     if verdict == "PASS":
-        return "The run passed the same test with no violations.", "good"
-    return f"The {variant_name(variant)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
+        return Span("The run passed the same test with no violations.", "good")
+    return Span(f"The {variant_name(variant)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn")
 
 
-def _describe_trial(demo: DemoState) -> Sentence:
+def _describe_trial(demo: DemoState) -> Span:
     """Explain why the wrong fix on stage fails, unless its run has not confirmed that.
 
     The spec's captions are not used, because they were written for the settings of the broken and fixed variants.
     """
     if demo.trial is None or (fix := demo.find_chosen_fix(demo.trial)) is None:
-        return "", ""
+        return Span("")
     run = demo.trial.runs.get(BROKEN)
     if run is None or not run.is_over:
-        return f"Expected: {fix.explanation}", "text"
+        return Span(f"Expected: {fix.explanation}", "text")
     if run.outcome is None:
-        return f"The run ended without a verdict: {run.lost_reason}. {_TRIAL_RETRY_HINT}", "warn"
+        return Span(f"The run ended without a verdict: {run.lost_reason}. {_TRIAL_RETRY_HINT}", "warn")
     is_rule_violated = not fix.rule or fix.rule in run.outcome.violations.by_rule
     if run.outcome.verdict == "FAIL" and is_rule_violated:
-        return fix.explanation, "title"
-    return f"This run did not show the expected failure ({run.outcome.verdict}). {_TRIAL_RETRY_HINT}", "warn"
+        return Span(fix.explanation, "title")
+    return Span(f"This run did not show the expected failure ({run.outcome.verdict}). {_TRIAL_RETRY_HINT}", "warn")
 
 
-def _compare_results(view: IncidentView) -> Sentence:
+def _compare_results(view: IncidentView) -> Span:
     """Compare the two results, or else report the run that is unfinished or inconclusive."""
     if view.comparable_outcomes is not None and [outcome.verdict for outcome in view.comparable_outcomes] == [
         "FAIL",
         "PASS",
     ]:
-        return _describe_fix(view), "good"
+        return Span(_describe_fix(view), "good")
     for variant in VARIANTS:
         run = view.runs.get(variant)
         if run is None or not run.is_over:
-            return f"The {variant_name(variant)} run has not finished yet.", "dim"
+            return Span(f"The {variant_name(variant)} run has not finished yet.", "dim")
     broken, fixed = (_describe_run(view, variant) for variant in VARIANTS)
     return broken if broken[1] == "warn" else fixed
 

@@ -36,7 +36,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if state.agenda_cursor >= 0:
         return fit(render_agenda(state, width, height), width, height, ascii=ui.ascii)
     if not state.slugs or view.incident is None or view.incident.slug != state.slug:
-        return fit([[], [(" " * MARGIN_WIDTH, ""), ("Loading the next incident.", "dim")]], width, height)
+        return fit([[], [Span(" " * MARGIN_WIDTH), Span("Loading the next incident.", "dim")]], width, height)
     return fit(
         _RENDERER_BY_STEP[state.step](hide_runs_during_restart(view, ui), view.incident, ui, width, height),
         width,
@@ -120,7 +120,7 @@ def render_explained_fixes(view: IncidentView, ui: UiState, width: int, height: 
 
 
 def _render_marked_fix(fix: Answer, position: int, width: int) -> Lines:
-    mark, style = ("✓", "good") if fix.right else ("✖", "bad")
+    mark, style = Span("✓", "good") if fix.right else ("✖", "bad")
     return _render_paragraph(fix.text, style, width, f"{letter_of(position)} {mark} ", style)
 
 
@@ -135,7 +135,7 @@ def _render_lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiSta
     """Lay out both pictures above the lesson. The references are shown only if the pictures can spare their rows."""
     # The tint sets the text apart from the picture, which may need every other row.
     text = wrap_to_rows(incident.lesson, width, _LESSON_STYLE, " ", _LESSON_STYLE, _LESSON_LINES_MAX)
-    lines: Lines = [(*row, (" " * (width - width_of(row)), _LESSON_STYLE)) for row in text]
+    lines: Lines = [(*row, Span(" " * (width - width_of(row)), _LESSON_STYLE)) for row in text]
     if incident.references and height - len(lines) > _PICTURES_HEIGHT:
         lines += wrap_to_rows("; ".join(incident.references), width - 2, "dim", " See also: ", lines_max=2)
     return _put_above(render_comparison(view, ui, width, height - len(lines)), lines, height)
@@ -184,11 +184,11 @@ def _render_correct_cause(incident: IncidentDetails, width: int) -> Lines:
 
 
 def _indent(line: Sequence[Span]) -> Row:
-    return ((" " * MARGIN_WIDTH, ""), *line)
+    return (Span(" " * MARGIN_WIDTH), *line)
 
 
 def _render_line(text: str, style: str) -> Row:
-    return _indent([(text, style)])
+    return _indent([Span(text, style)])
 
 
 def _render_paragraph(

@@ -41,14 +41,14 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     view = hide_runs_during_restart(view, ui)
     current_step = state.step if state.slugs else ""
     steps: list[Span] = [
-        (f"{STEP_LABELS[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
+        Span(f"{STEP_LABELS[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
     ]
     recording = "" if current_step == DemoState.STEPS[0] else _replay_label(state.trial or view)
     if MARGIN_WIDTH + width_of(steps) + len(recording) >= width:  # the recording label takes priority
         steps = [step for step in steps if step[1] == "title"]
     gap = max(0, width - MARGIN_WIDTH - width_of(steps) - len(recording) - 1)
     return fit(
-        [[(" " * MARGIN_WIDTH, ""), *steps, (" " * gap, ""), (recording, "warn")]], width, height, ascii=ui.ascii
+        [[Span(" " * MARGIN_WIDTH), *steps, Span(" " * gap), Span(recording, "warn")]], width, height, ascii=ui.ascii
     )
 
 
@@ -84,22 +84,24 @@ def render_presenter_status(view: IncidentView, ui: UiState) -> Row:
     if not demo.slugs:
         return ()
     if demo.quit_pending:
-        return ((" press q again to quit, or any other key to stay", "warn"),)
+        return (Span(" press q again to quit, or any other key to stay", "warn"),)
     if demo.agenda_cursor >= 0:
-        return ((" select an incident with ↑ ↓ and press enter, or press esc to close the list", "dim"),)
+        return (Span(" select an incident with ↑ ↓ and press enter, or press esc to close the list", "dim"),)
     if demo.moment is not None:
         frozen = " (frozen)" if demo.is_frozen else ""
-        return ((f" step {demo.moment_label}{frozen}: press . for the next step, or , for the previous one", "warn"),)
+        return (
+            Span(f" step {demo.moment_label}{frozen}: press . for the next step, or , for the previous one", "warn"),
+        )
     if demo.is_frozen:
-        return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
+        return (Span(" the runs and their clocks are frozen: press space to resume", "warn"),)
     if demo.step == DemoState.STEPS[-1] and demo.agenda_index + 1 == len(demo.slugs):
-        return ((" this is the last incident: press q to quit", "dim"),)
+        return (Span(" this is the last incident: press q to quit", "dim"),)
     if demo.trial is not None:
-        return ((" p returns to the fixes", "dim"), _describe_run_progress(demo.trial, BROKEN))
-    status = ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _describe_readiness(view, demo))
+        return (Span(" p returns to the fixes", "dim"), _describe_run_progress(demo.trial, BROKEN))
+    status = (Span(f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _describe_readiness(view, demo))
     fix = demo.find_chosen_fix(view)
     if fix is not None and fix.settings and not demo.recorded_only:
-        return ((" press r to watch it fail", "key"), (" ·", "dim"), *status)
+        return (Span(" press r to watch it fail", "key"), Span(" ·", "dim"), *status)
     return status
 
 
@@ -114,25 +116,25 @@ def _describe_readiness(view: IncidentView, demo: DemoState) -> Span:
     if not next_variant or (
         run is not None and run.workload_start_ns and not view.is_from_earlier_session(next_variant)
     ):
-        return "", ""
+        return Span("")
     if run is not None and run.phase == "waiting":
-        return " · ready", "good"
+        return Span(" · ready", "good")
     if not (next_variant in view.queued_variants and view.running_variants):
-        return " · starting", "warn"
-    return f" · {describe_fixed_run_start(view, brief=True)}", "warn"
+        return Span(" · starting", "warn")
+    return Span(f" · {describe_fixed_run_start(view, brief=True)}", "warn")
 
 
 def _describe_run_progress(view: IncidentView, variant: str) -> Span:
     """Describe whether the displayed run has finished."""
     run = view.runs.get(variant)
     if run is None or not run.workload_start_ns:
-        return "", ""
+        return Span("")
     if run.is_over:
-        return " · this run has finished", "good"
+        return Span(" · this run has finished", "good")
     if run.phase == "ending":
-        return " · checking this run's records", "warn"
+        return Span(" · checking this run's records", "warn")
     remaining_s = view.remaining_s(variant) if variant in view.running_variants else 0
-    return f" · this run is in progress{f', about {remaining_s:.0f} s left' if remaining_s >= 1 else ''}", "warn"
+    return Span(f" · this run is in progress{f', about {remaining_s:.0f} s left' if remaining_s >= 1 else ''}", "warn")
 
 
 def describe_fixed_run_start(view: IncidentView, *, brief: bool = False) -> str:

@@ -8,7 +8,7 @@ from scenarios.drill.trainee.observations import AlertState
 from tui.modes.drill.panes.rendering import heading_room, is_focused, render_heading, visible_rows
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, Hint
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
 TITLE = "ALERTS"
@@ -24,7 +24,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if len(lines) >= height and view.pages and not ui.mode_state(DrillState).dialog:
         key = "tab" if not is_focused(ui, "alerts") else "↑↓" if height > 1 else "z"
         firing = sum(alert.is_firing for alert in view.alerts)
-        hint = ((f"{key} ", "key"), (f"{firing} firing", "bad") if firing > 1 else ("more", "dim"))
+        hint = (Span(f"{key} ", "key"), Span(f"{firing} firing", "bad") if firing > 1 else Span("more", "dim"))
     heading = render_heading(ui, "alerts", TITLE, width, headline, hint)
     return fit([heading, *visible_rows(ui, "alerts", lines, height - 1)], width, height, ascii=ui.ascii)
 
@@ -41,18 +41,18 @@ def _lay_out(view: DrillView, width: int) -> tuple[Row, list[Row]]:
     alerts = sorted(view.alerts, key=lambda alert: (not alert.is_firing, _rank_gravity(view, alert)))
     if not alerts:
         wait = f"within about {view.page_wait_s:.0f} s" if view.page_wait_s >= 1 else "soon"
-        headline: Row = (("✓ none", "good"), ("" if view.is_paused else f"  Expect a page {wait}.", "accent"))
+        headline: Row = (Span("✓ none", "good"), Span("" if view.is_paused else f"  Expect a page {wait}.", "accent"))
         body = wrap_to_rows(f"{view.objective}.", width - 1, "dim", " Objective: ") if view.objective else []
     elif not alerts[0].is_firing:
-        headline = ((f"✓ {count(len(alerts), 'alert')} cleared", "good"),)
+        headline = (Span(f"✓ {count(len(alerts), 'alert')} cleared", "good"),)
         body = [*chain(*(_alert_rows(alert, width) for alert in alerts))]
     else:
         room = heading_room(TITLE, width) - KEY_HINT_WIDTH * (len(alerts) > 1)
-        headline = ((f"▲ {alerts[0].name}", "bad"), (f"  {alerts[0].describe()}", "text"))
+        headline = (Span(f"▲ {alerts[0].name}", "bad"), Span(f"  {alerts[0].describe()}", "text"))
         if width_of(headline) <= room:
             del alerts[0]
         else:  # the message ends with the measurement, so the name gives way
-            headline = ((f"▲ {alerts[0].message}", "bad"),)
+            headline = (Span(f"▲ {alerts[0].message}", "bad"),)
         body = [*chain(*(_alert_rows(alert, width) for alert in alerts))]
     return headline, [*_message_rows(view, width), *body, *older_hints]
 

@@ -13,7 +13,7 @@ from tui.modes.drill.panes.charts import Mark
 from tui.modes.drill.panes.rendering import is_focused, overflow_key, render_heading
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -26,7 +26,10 @@ def list_marks(view: DrillView) -> list[Mark]:
     """Return the mark of each change."""
     numbers = cycle(_NUMBERS)
     return [
-        Mark(change.at_s, *((OWN_MARK, "accent") if change.author == "trainee" else (next(numbers), "badge.warn")))
+        Mark(
+            change.at_s,
+            *(Span(OWN_MARK, "accent") if change.author == "trainee" else Span(next(numbers), "badge.warn")),
+        )
         for change in view.changes
     ]
 
@@ -51,8 +54,8 @@ def count_rows(view: DrillView, width: int) -> int:
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     layout = _lay_out(view, ui, width, height - 1)
     hidden = len(view.changes) - len({index for index, _ in layout})
-    hint: Row = ((f"{overflow_key(ui, 'changes')} ", "key"), (f"{hidden} more", "dim")) if hidden else ()
-    heading = render_heading(ui, "changes", "CHANGES", width, () if view.changes else (("none yet", "dim"),), hint)
+    hint: Row = (Span(f"{overflow_key(ui, 'changes')} ", "key"), Span(f"{hidden} more", "dim")) if hidden else ()
+    heading = render_heading(ui, "changes", "CHANGES", width, () if view.changes else (Span("none yet", "dim"),), hint)
     return fit([heading, *(row for _, row in layout)], width, height, ascii=ui.ascii)
 
 
@@ -95,9 +98,9 @@ def _change_rows(
         change.author, change.author_label
     )
     lead: Row = (
-        ("▸", "selected") if is_selected else (" ", ""),
-        (mark.text, mark.style),
-        (f" {format_minutes(change.at_s)} ", "dim"),
+        Span("▸", "selected") if is_selected else Span(" "),
+        Span(mark.text, mark.style),
+        Span(f" {format_minutes(change.at_s)} ", "dim"),
     )
     style = "text+selected" if is_selected else "text"
     text = f"{author}  {change.summary}".strip()

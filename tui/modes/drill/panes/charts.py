@@ -64,9 +64,9 @@ def draw_bars(
 
     def draw_cell(sample: Sample | None, row: int) -> Span:
         if sample is None:
-            return " ", ""
+            return Span(" ")
         fill = 1 + round((sample.value - lowest) / extent * steps_max) - row * _BAR_HEIGHTS_PER_ROW
-        return glyphs[min(max(0, fill), _BAR_HEIGHTS_PER_ROW)], sample.style
+        return Span(glyphs[min(max(0, fill), _BAR_HEIGHTS_PER_ROW)], sample.style)
 
     return [
         tuple(merge_spans(draw_cell(highest.get(column), row) for column in range(axis.width)))

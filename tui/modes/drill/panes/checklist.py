@@ -25,10 +25,14 @@ def render_checklist(view: DrillView, width: int) -> Row:
     }
     following = next((name for name, is_done in steps.items() if not is_done), "") if view.pages else ""
     spans: list[Span] = [
-        (f" ✓ {name}", "good") if is_done else (f" ▸ {name}", "key") if name == following else (f" ○ {name}", "dim")
+        Span(f" ✓ {name}", "good")
+        if is_done
+        else Span(f" ▸ {name}", "key")
+        if name == following
+        else Span(f" ○ {name}", "dim")
         for name, is_done in steps.items()
     ]
     while width_of(spans) > width and len(spans) > 1:
-        del spans[0 if spans[0][1] == "good" else -1]
+        del spans[0 if spans[0].style == "good" else -1]
     gap = " " * min(2, max(0, (width - width_of(spans)) // len(spans)))
-    return tuple((text + gap, style) for text, style in spans)
+    return tuple(Span(text + gap, style) for text, style in spans)

@@ -12,7 +12,7 @@ from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.panes.rendering import is_focused, is_log_grouped
 from tui.modes.drill.state import NO_SELECTION, DrillState
 from tui.modes.drill.view import PINS_MAX, PINS_MIN, DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 # Offer a hint if there is still no diagnosis this many batch intervals after the first page.
@@ -35,32 +35,34 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
+def suggest_next_step(view: DrillView, ui: UiState) -> Span:
     """Return the suggestion and its style. It fits in two rows of 80 columns."""
     state = ui.mode_state(DrillState)
     if view.is_rerunning_unmitigated:
-        return "For comparison, the service now runs briefly without your mitigations. The debrief opens next.", "text"
+        return Span(
+            "For comparison, the service now runs briefly without your mitigations. The debrief opens next.", "text"
+        )
     if state.dialog == "diagnose" and view.root_causes:
-        return _diagnosis_advice(view, state), "text"
+        return Span(_diagnosis_advice(view, state), "text")
     if state.dialog == "service" and not view.service.components:
-        return "Press esc to go back.", "text"
+        return Span("Press esc to go back.", "text")
     if state.dialog:
-        return _DIALOG_ADVICE[state.dialog], "text"
+        return Span(_DIALOG_ADVICE[state.dialog], "text")
     if view.final_step:
-        return f"{as_sentence(view.final_step)} The debrief opens next.", "text"
+        return Span(f"{as_sentence(view.final_step)} The debrief opens next.", "text")
     if view.pages and view.acknowledged_s is None:
-        return f"You were paged at {format_minutes(view.pages[0].at_s)}. Press a to acknowledge.", "bad"
+        return Span(f"You were paged at {format_minutes(view.pages[0].at_s)}. Press a to acknowledge.", "bad")
     if process := processes.describe_selected(view, ui):
-        return f"{process} Press ↑ ↓ for another process, enter for its log, or r to restart it.", "text"
+        return Span(f"{process} Press ↑ ↓ for another process, enter for its log, or r to restart it.", "text")
     if not view.pages:
         return _suggest_before_page(view)
     if view.is_reply_due:
-        return f"A stakeholder asks: {view.open_questions[0].text} Press R to reply.", "warn"
+        return Span(f"A stakeholder asks: {view.open_questions[0].text} Press R to reply.", "warn")
     outcome = _describe_outcome(view)
     if outcome is None:
         return _suggest_communication(view) or _suggest_investigation(view, ui)
     text, style = outcome
-    return f"{text} {_describe_skipped_step(view)}".strip(), style
+    return Span(f"{text} {_describe_skipped_step(view)}".strip(), style)
 
 
 def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
@@ -79,21 +81,21 @@ def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
     )
 
 
-def _suggest_before_page(view: DrillView) -> tuple[str, str]:
+def _suggest_before_page(view: DrillView) -> Span:
     if view.has_shell and not view.batches:
-        return "The servers are starting.", "text"
+        return Span("The servers are starting.", "text")
     if view.has_shell and not view.has_operator:
-        return (
+        return Span(
             "You are on call. Press o for an overview, or ! for a shell. In a second terminal, use drill --shell.",
             "text",
         )
     if not view.completed_batches:
-        return "You are on call. Press o for an overview of the service while you wait for a page.", "text"
+        return Span("You are on call. Press o for an overview of the service while you wait for a page.", "text")
     if notice := _describe_host_load(view):
-        return notice, "text"
+        return Span(notice, "text")
     notes = _list_handover_notes(view)
     since_s = view.batches[1].began_s if len(view.batches) > 1 else view.now_s  # when the first batch had ended
-    return notes[int((view.now_s - since_s) / HANDOVER_NOTE_S) % len(notes)], "text"
+    return Span(notes[int((view.now_s - since_s) / HANDOVER_NOTE_S) % len(notes)], "text")
 
 
 def _list_handover_notes(view: DrillView) -> list[str]:
@@ -132,38 +134,40 @@ def _describe_recovery(view: DrillView) -> str:
     return f"The service has recovered. Press {keys}."
 
 
-def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
+def _describe_outcome(view: DrillView) -> Span | None:
     """Describe the effect of the trainee's changes, and the next step. Return None if there is nothing to verify."""
     if view.recovered:
-        return _describe_recovery(view), "good"
+        return Span(_describe_recovery(view), "good")
     if view.completed_batches and view.completed_batches[-1].state == BatchState.UNSCORED:
-        return _describe_host_load(view), "text"
+        return Span(_describe_host_load(view), "text")
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
     paged_batch_s = max((batch.began_s for batch in view.batches if batch.began_s <= view.pages[0].at_s), default=0.0)
     last = next((batch for batch in reversed(view.completed_batches) if batch.began_s >= paged_batch_s), None)
     if last is not None and last.state == BatchState.CLEAN and view.has_accepted_resolve:
-        return "The incident will be resolved if the service stays healthy.", "good"
+        return Span("The incident will be resolved if the service stays healthy.", "good")
     if not trainee_changes:
         return None
     if view.wait is not None and view.wait.awaited == Awaited.REPAIR:
-        return f"The repair crew reports in {view.wait.duration}.", "text"
+        return Span(f"The repair crew reports in {view.wait.duration}.", "text")
     if view.wait is not None and view.wait.awaited == Awaited.RECOVERY:
-        return f"The impact has stopped. Confirming the recovery takes {view.wait.duration}.", "good"
+        return Span(f"The impact has stopped. Confirming the recovery takes {view.wait.duration}.", "good")
     if view.has_shell:  # most commands only investigate
-        return None if view.is_alert_firing else ("The alerts have cleared. Wait to confirm recovery.", "text")
+        return None if view.is_alert_firing else Span("The alerts have cleared. Wait to confirm recovery.", "text")
     if last is not None and last.state == BatchState.CLEAN:
-        return "The recovery is not confirmed yet. Watch the charts and the alerts.", "text"
+        return Span("The recovery is not confirmed yet. Watch the charts and the alerts.", "text")
     if last is None or trainee_changes[-1].effective_s > last.began_s:
-        return "Mitigation submitted. Watch the charts and the alerts for its effect.", "text"
+        return Span("Mitigation submitted. Watch the charts and the alerts for its effect.", "text")
     if not last.violations:
-        return (
+        return Span(
             f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
             "warn",
         )
     if last.impact == 0:
-        return f"No more {view.impact_unit}, but other checks fail. Fix the root cause, then undo any stopgap.", "warn"
+        return Span(
+            f"No more {view.impact_unit}, but other checks fail. Fix the root cause, then undo any stopgap.", "warn"
+        )
     rollback = ", or b to roll back a release" if view.release_ids else ""
-    return f"The incident continues. Press m to try another mitigation or to undo yours{rollback}.", "warn"
+    return Span(f"The incident continues. Press m to try another mitigation or to undo yours{rollback}.", "warn")
 
 
 def _describe_skipped_step(view: DrillView) -> str:
@@ -178,28 +182,32 @@ def _describe_skipped_step(view: DrillView) -> str:
     return next((text for text, is_skipped in skipped.items() if is_skipped), "")
 
 
-def _suggest_communication(view: DrillView) -> tuple[str, str] | None:
+def _suggest_communication(view: DrillView) -> Span | None:
     if view.commander:  # severity and status updates are the commander's tasks
         return None
     if view.severity is None:
-        return "Read the alert, then press s to set the severity.", "text"
+        return Span("Read the alert, then press s to set the severity.", "text")
     if not view.last_update:
         interval = format_minutes(view.update_interval_s)
-        return f"Press u to post a status update for your stakeholders. Post one at least every {interval}.", "text"
+        return Span(
+            f"Press u to post a status update for your stakeholders. Post one at least every {interval}.", "text"
+        )
     if view.is_update_due:
-        return f"Your last status update was {format_minutes(view.update_age_s)} ago. Press u to post another.", "warn"
+        return Span(
+            f"Your last status update was {format_minutes(view.update_age_s)} ago. Press u to post another.", "warn"
+        )
     return None
 
 
-def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
+def _suggest_investigation(view: DrillView, ui: UiState) -> Span:
     """Suggest the next step of the investigation: check metrics, read the log, pin evidence, diagnose or mitigate."""
     if view.diagnosis and view.detail_question and not view.detail_answer:
-        return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
+        return Span(f"Complete your diagnosis: press d, then t. {view.detail_question}", "text")
     if view.has_shell:
         step = "tell the operator what to run" if view.has_operator else "press ! to investigate in a shell"
-        return f"Read the log and the changes, then {step}. {_describe_skipped_step(view)}", "text"
+        return Span(f"Read the log and the changes, then {step}. {_describe_skipped_step(view)}", "text")
     if view.diagnosis:
-        return (
+        return Span(
             "Press m to mitigate. Make the smallest change that removes the root cause. "
             f"{_describe_skipped_step(view)}",
             "text",
@@ -220,4 +228,4 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     else:
         text = "Stop the impact first if you can. Press e to look for evidence in the log, or tab for other panes."
     is_stuck = view.page_age_s > HINT_OFFER_AFTER_BATCHES * view.batch_interval_s
-    return (f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text"
+    return Span((f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text")

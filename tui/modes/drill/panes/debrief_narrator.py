@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.text.phrases import format_count
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 NEXT_KEYS_HINT = "Press W to write the post-mortem, or A to repeat the drill with a new seed."
@@ -34,27 +34,30 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def describe_outcome(debrief: Debrief) -> tuple[str, str]:
+def describe_outcome(debrief: Debrief) -> Span:
     """Return a sentence about the outcome of the drill, and its style."""
     if debrief.unscored_reason:
-        return "This drill was not scored.", "warn"
+        return Span("This drill was not scored.", "warn")
     if debrief.servers is not None and (lost := debrief.servers.lost_by_trainee):
-        return f"Lost or not restored: {format_count(lost, 'acknowledged write')}.", "bad"
+        return Span(f"Lost or not restored: {format_count(lost, 'acknowledged write')}.", "bad")
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_damaged:
-        return "Service recovered, but the cluster is damaged: see MITIGATIONS (z zooms).", "warn"
+        return Span("Service recovered, but the cluster is damaged: see MITIGATIONS (z zooms).", "warn")
     if debrief.servers is not None and debrief.recovered and debrief.servers.is_cause_gone is False:
-        return "Service recovered, but the cause is still present.", "warn"
+        return Span("Service recovered, but the cause is still present.", "warn")
     if debrief.recovered and debrief.is_diagnosis_correct:
         changes = debrief.review.lasting_changes
         if changes is not None and changes.needs_review:
-            return f"Service recovered; {changes.reservation}: see MITIGATIONS (z zooms).", "warn"
-        return "Service recovered, root cause identified.", "good"
+            return Span(f"Service recovered; {changes.reservation}: see MITIGATIONS (z zooms).", "warn")
+        return Span("Service recovered, root cause identified.", "good")
     if debrief.recovered and not debrief.diagnosis:
-        return "Service recovered, but you submitted no diagnosis.", "warn"
+        return Span("Service recovered, but you submitted no diagnosis.", "warn")
     if debrief.recovered:
-        return "Service recovered, but your diagnosis was incorrect.", "warn"
-    return (
-        "Correct diagnosis, but no recovery was confirmed."
-        if debrief.is_diagnosis_correct
-        else "No recovery was confirmed."
-    ), "warn"
+        return Span("Service recovered, but your diagnosis was incorrect.", "warn")
+    return Span(
+        (
+            "Correct diagnosis, but no recovery was confirmed."
+            if debrief.is_diagnosis_correct
+            else "No recovery was confirmed."
+        ),
+        "warn",
+    )

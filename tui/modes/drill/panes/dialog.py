@@ -116,7 +116,7 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
             answer, width - 2, "accent" if view.detail_answer else "warn", " Answer    ", lines_max=2
         )
     evidence = count(len(view.pins), "pin") if view.pins else "none (press e on a log line to pin it)"
-    return [(), *detail, *summary, ((" Evidence  ", "dim"), (evidence, "text" if view.pins else "dim"))]
+    return [(), *detail, *summary, (Span(" Evidence  ", "dim"), Span(evidence, "text" if view.pins else "dim"))]
 
 
 def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[list[Row]]:
@@ -137,9 +137,9 @@ def _setting_rows(
     highlight = "+selected" if is_selected else ""
     lines: list[list[Span]] = [
         [
-            ("▸" if is_selected else " ", "selected" if is_selected else ""),
-            (setting.name, f"title{highlight}"),
-            ("  ", ""),
+            Span("▸" if is_selected else " ", "selected" if is_selected else ""),
+            Span(setting.name, f"title{highlight}"),
+            Span("  "),
         ]
     ]
     selected_value = (state.dialog_value or setting.current) if is_selected else ""
@@ -148,25 +148,25 @@ def _setting_rows(
         is_current = value == setting.current
         text = f"[{value}]" if value == selected_value else f" {value} "
         style = "key" if value == selected_value else "text" if is_current else "dim"
-        parts.append(((text, style), ("● " if is_current else " ", "accent")))
+        parts.append((Span(text, style), Span("● " if is_current else " ", "accent")))
     if not setting.current:
-        parts.append((("  (current value unknown)", "dim"),))
+        parts.append((Span("  (current value unknown)", "dim"),))
     parts.append((_describe_delay(setting, view),))
     for part in parts:
         if width_of([*lines[-1], *part]) > width:
-            lines.append([(" ", "")])
+            lines.append([Span(" ")])
         lines[-1] += part
     return [*map(tuple, lines), *wrap_to_rows(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
 
 
 def _describe_delay(setting: ServiceSetting, view: DrillView) -> Span:
     if setting.duration_s:
-        return f"  takes {setting.duration_s:.0f} s", "dim"
+        return Span(f"  takes {setting.duration_s:.0f} s", "dim")
     if setting.is_live and view.is_batch_running:
-        return "  applies immediately", "warn"
+        return Span("  applies immediately", "warn")
     if view.next_batch_in_s < 1:
-        return "  applies to the next requests", "dim"
-    return f"  applies in about {view.next_batch_in_s:.0f} s", "dim"
+        return Span("  applies to the next requests", "dim")
+    return Span(f"  applies in about {view.next_batch_in_s:.0f} s", "dim")
 
 
 def _describe_ending(view: DrillView) -> str:
@@ -193,7 +193,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
         ("Severity", f"SEV{view.severity}" if view.severity else "", "s to set it"),
         ("Last update", view.last_update, "u to post one"),
     ]
-    lines: list[Row] = [(), ((f" {'Service':<16}", "dim"), describe_impact(view) or ("", ""))]
+    lines: list[Row] = [(), (Span(f" {'Service':<16}", "dim"), describe_impact(view) or Span(""))]
     for label, value, keys in checklist:
         text = value or f"none (press esc, then {keys})"
         lines += wrap_to_rows(text, width - 2, "text" if value else "warn", f" {label:<16}", lines_max=2)

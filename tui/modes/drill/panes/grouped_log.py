@@ -7,7 +7,7 @@ from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.log_groups import LogGroup, merge_groups
 from tui.modes.drill.panes.rendering import LEVEL_STYLES, is_focused, selected_item_index
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.borders import fill_to_width
 from tui.widgets.drawing.spans import clip, window_around
 
@@ -52,14 +52,14 @@ def lay_out(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple
         is_over = group.latest.at_s < view.recent_from_s
         period = _describe_period(group, is_over=is_over)
         row: Row = (
-            ("▸", "selected") if index == selected else (" ", ""),
-            (f"{f'×{group.count}':>{count_width}} ", "dim" if is_over else "title"),
-            (f"{line.level:<5} ", "dim" if is_over else LEVEL_STYLES[line.level]),
-            (f"{group.origin:<{origin_width}} ", "accent"),
-            (line.summary, ("dim" if is_over else "text") + ("+selected" if index == selected else "")),
+            Span("▸", "selected") if index == selected else Span(" "),
+            Span(f"{f'×{group.count}':>{count_width}} ", "dim" if is_over else "title"),
+            Span(f"{line.level:<5} ", "dim" if is_over else LEVEL_STYLES[line.level]),
+            Span(f"{group.origin:<{origin_width}} ", "accent"),
+            Span(line.summary, ("dim" if is_over else "text") + ("+selected" if index == selected else "")),
         )
         room = max(0, width - len(period) - 2)
-        layout.append((index, (*fill_to_width(clip(row, room), room), (f" {period}", "dim"))))
+        layout.append((index, (*fill_to_width(clip(row, room), room), Span(f" {period}", "dim"))))
     return layout
 
 

@@ -31,7 +31,7 @@ from tui.modes.drill.panes.rendering import (
 )
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchView, DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import count, fit, width_of, window_around
 
@@ -192,17 +192,17 @@ def find_correlation_id(view: DrillView, ui: UiState) -> str:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading, and as many groups or complete log lines around the selection as fit."""
-    lines = [row for _, row in _lay_out(view, ui, width, height - 1)] or [((_explain_empty_log(view, ui), "dim"),)]
+    lines = [row for _, row in _lay_out(view, ui, width, height - 1)] or [(Span(_explain_empty_log(view, ui), "dim"),)]
     if is_log_grouped(ui):
         kinds = len(grouped_log.list_groups(view))
         # Without the explanation, "×20 … order=order-1009" would read as 20 lines about that order.
         label = f"{count(kinds, 'kind of line', 'kinds of lines')}, each with its latest example"
-        text: Row = ((label, "dim"),) if kinds else ()
-        hint: Row = (("l ", "key"), ("all lines", "dim"))
+        text: Row = (Span(label, "dim"),) if kinds else ()
+        hint: Row = (Span("l ", "key"), Span("all lines", "dim"))
     else:
-        text, hint = _describe_lines(view, ui), (("esc ", "key"), ("back", "dim"))
+        text, hint = _describe_lines(view, ui), (Span("esc ", "key"), Span("back", "dim"))
         if is_focused(ui, "log") and not ui.observer and (entry := selected_entry(view, ui)) is not None:
-            hint = (("e ", "key"), ("unpin  " if entry.reference in view.pins else "pin  ", "dim"), *hint)
+            hint = (Span("e ", "key"), Span("unpin  " if entry.reference in view.pins else "pin  ", "dim"), *hint)
     heading = render_heading(ui, "log", "LOG", width, text, () if ui.mode_state(DrillState).dialog else hint)
     return fit([heading, *lines], width, height, ascii=ui.ascii)
 
@@ -213,20 +213,20 @@ def _describe_lines(view: DrillView, ui: UiState) -> Row:
     found = find_matches(view, ui)
     total = sum(found.counts.values())
     amount = count(total, "line") if total == len(found.entries) else f"last {len(found.entries)} of {total} lines"
-    period = ("", "")
+    period = Span("")
     is_searching = is_searching_all_batches(ui)
     if is_searching and is_search_pending(view, ui):
         amount = "searching…"
     elif (batch := listed_batch(view, ui)) is not None:
-        period = f" since {format_minutes(batch.began_s)}", "dim"
+        period = Span(f" since {format_minutes(batch.began_s)}", "dim")
         later = [each for each in view.batches if each.began_s > batch.began_s]
         if later and (state.batch or is_searching):
-            period = f" from {format_minutes(batch.began_s)} to {format_minutes(later[0].began_s)}", "warn"
+            period = Span(f" from {format_minutes(batch.began_s)} to {format_minutes(later[0].began_s)}", "warn")
     filters = ((" of ", state.process_filter), (" matching ", ui.filter))
     return (
-        (amount, "dim"),
+        Span(amount, "dim"),
         period,
-        *(span for word, text in filters if text for span in ((word, "dim"), (text, "accent"))),
+        *(span for word, text in filters if text for span in (Span(word, "dim"), Span(text, "accent"))),
     )
 
 
@@ -254,7 +254,7 @@ def _describe_other_batches(view: DrillView, ui: UiState) -> Row:
     if not others:
         return ()
     more = count(len(others), "other batch has", "other batches have")
-    return ((f" One batch only, as each reuses the IDs. {more} matches: ", "dim"), ("←→", "key"))
+    return (Span(f" One batch only, as each reuses the IDs. {more} matches: ", "dim"), Span("←→", "key"))
 
 
 def _lay_out_lines(view: DrillView, ui: UiState, width: int, height: int) -> list[tuple[int, Row]]:
@@ -272,7 +272,7 @@ def _lay_out_lines(view: DrillView, ui: UiState, width: int, height: int) -> lis
         indent = width_of(lead) if is_aligned else NARROW_INDENT
         block = _wrap_message(lead, shown[index], indent, width, is_selected=index == cursor_index)
         blocks.append(
-            block if len(block) <= height else [*block[: height - 1], ((" … y copies the whole line", "dim"),)]
+            block if len(block) <= height else [*block[: height - 1], (Span(" … y copies the whole line", "dim"),)]
         )
     visible = visible_blocks(blocks, selected - nearby.start, height)
     return [(nearby[i], row) for i in visible for row in blocks[i]]
@@ -282,11 +282,11 @@ def _render_line_prefix(view: DrillView, entry: LogEntry, origin_width: int, *, 
     """Render what precedes a log line's message: the cursor, a star if it is evidence, the time, level and origin."""
     line = entry.line
     return (
-        ("▸", "selected") if is_selected else (" ", ""),
-        ("★" if entry.reference in view.pins else " ", "accent"),
-        (f"{entry.timestamp} ", "dim"),
-        (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
-        (f"{line.origin:<{origin_width}} ", "accent+selected" if is_selected else "accent"),
+        Span("▸", "selected") if is_selected else Span(" "),
+        Span("★" if entry.reference in view.pins else " ", "accent"),
+        Span(f"{entry.timestamp} ", "dim"),
+        Span(f"{line.level:<5} ", LEVEL_STYLES[line.level]),
+        Span(f"{line.origin:<{origin_width}} ", "accent+selected" if is_selected else "accent"),
     )
 
 
@@ -300,8 +300,8 @@ def _wrap_message(prefix: Row, entry: LogEntry, indent: int, width: int, *, is_s
     # The text before the first `name=value` field is the event's name, which is emphasized.
     name_end = first_field.start()
     return [
-        (*prefix, (text[:name_end], f"title{highlight}"), (text[name_end:], f"text{highlight}")),
-        *(((" " * indent, ""), (row, f"text{highlight}")) for row in more),
+        (*prefix, Span(text[:name_end], f"title{highlight}"), Span(text[name_end:], f"text{highlight}")),
+        *((Span(" " * indent), Span(row, f"text{highlight}")) for row in more),
     ]
 
 

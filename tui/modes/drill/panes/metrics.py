@@ -95,7 +95,7 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
         room = max(1, room - EVENT_ROWS_MIN)
     shown = _choose_series(view, room)
     if not shown:
-        return [render_heading(ui, PANE, "METRICS", width, (("none yet", "dim"),))]
+        return [render_heading(ui, PANE, "METRICS", width, (Span("none yet", "dim"),))]
     spare = height - 2 - EVENT_ROWS if has_focus or room >= 2 * len(shown) + EVENT_ROWS else room
     chart_height = min(CHART_ROWS_MAX, max(1, spare // len(shown)))
     name_width_max = max(len(IMPACT), width // (2 if has_focus else 3))
@@ -104,23 +104,23 @@ def _chart_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     end_s = max(AXIS_SPAN_MIN_S, AXIS_STEP_S * ceil(view.now_s / AXIS_STEP_S))
     axis = TimeAxis(0, end_s, max(1, width - left - 2 * VALUE_WIDTH - 1))
     rule = rule_style(ui, PANE)
-    title: Row = (("─", rule), render_title(ui, PANE, "METRICS"))
-    columns = (f"{_label_values(view, shown):>{VALUE_WIDTH}}{'usual':>{VALUE_WIDTH}}", "dim")
+    title: Row = (Span("─", rule), render_title(ui, PANE, "METRICS"))
+    columns = Span(f"{_label_values(view, shown):>{VALUE_WIDTH}}{'usual':>{VALUE_WIDTH}}", "dim")
     lines: list[Row] = [
-        (*title, ("─" * (left - 1 - width_of(title)), rule), (" ", ""), *draw_ruler(axis, rule), columns)
+        (*title, Span("─" * (left - 1 - width_of(title)), rule), Span(" "), *draw_ruler(axis, rule), columns)
     ]
     for each in shown:
         *upper, bottom = draw_bars(each.samples, axis, chart_height, ascii=ui.ascii)
         style = "warn" if each.direction else "text"
-        name = fill_to_width(clip(((each.name, style),), name_width), name_width + 1)
-        now = (f"{each.format(each.value):>{VALUE_WIDTH}}", style)
-        usual = (f"{each.format(each.usual):>{VALUE_WIDTH}}", "dim")
+        name = fill_to_width(clip((Span(each.name, style),), name_width), name_width + 1)
+        now = Span(f"{each.format(each.value):>{VALUE_WIDTH}}", style)
+        usual = Span(f"{each.format(each.usual):>{VALUE_WIDTH}}", "dim")
         if each.name == IMPACT and view.is_measuring_impact:  # the last value is from before the page
-            now = MEASURING, "warn"
+            now = Span(MEASURING, "warn")
             bottom = _drop_cells(bottom, len(MEASURING) - VALUE_WIDTH)
-        lines += [((" " * left, ""), *row) for row in upper]
-        lines.append(((" ", ""), deviation_arrow(each.direction), *name, *bottom, now, usual))
-    return [*lines, ((f"{'   changes':<{left}}", "dim"), *_render_marks(view, axis))]
+        lines += [(Span(" " * left), *row) for row in upper]
+        lines.append((Span(" "), deviation_arrow(each.direction), *name, *bottom, now, usual))
+    return [*lines, (Span(f"{'   changes':<{left}}", "dim"), *_render_marks(view, axis))]
 
 
 def _label_values(view: DrillView, shown: list[Series]) -> str:
@@ -135,7 +135,7 @@ def _label_values(view: DrillView, shown: list[Series]) -> str:
 
 def _drop_cells(row: Row, count: int) -> Row:
     """Remove the last cells of a chart, whose characters each fill one."""
-    cells = [(character, style) for text, style in row for character in text]
+    cells = [Span(character, style) for text, style in row for character in text]
     return tuple(cells[:-count])
 
 
@@ -158,17 +158,17 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
     """Render the event counts for as many recent batches as fit."""
     events = sorted_event_trends(view)
     if not events:
-        return [((" No events yet.", "dim"),)]
+        return [(Span(" No events yet.", "dim"),)]
     name_cells = _name_column_width(events, width)
     max_columns = max(1, (width - name_cells - 2) // COLUMN_WIDTH)
     first = max(0, len(view.batches) - max_columns)
     selected = selected_item_index(ui, [event.name for event in events])
     focused = is_focused(ui, PANE)
     shown = window_around(len(events), selected if focused else 0, height - 1)
-    head: list[Span] = [(_count_label(len(shown), len(events), overflow_key(ui, PANE))[: name_cells - 3], "axis")]
+    head: list[Span] = [Span(_count_label(len(shown), len(events), overflow_key(ui, PANE))[: name_cells - 3], "axis")]
     for index, batch in enumerate(view.batches[first:]):
         pad(head, name_cells + index * COLUMN_WIDTH - 2)
-        head.append((f"{format_minutes(batch.began_s):>5}", "axis"))
+        head.append(Span(f"{format_minutes(batch.began_s):>5}", "axis"))
     return [
         tuple(head),
         *(tuple(_event_row(events[i], first, name_cells, is_selected=focused and i == selected)) for i in shown),
@@ -189,15 +189,15 @@ def _count_label(shown_count: int, total: int, key: str) -> str:
 def _event_row(trend: EventTrend, first_batch_index: int, name_width: int, *, is_selected: bool) -> list[Span]:
     highlight = "+selected" if is_selected else ""
     style = "warn" if trend.deviation else "text"
-    (name,) = clip(((trend.name, f"{style}{highlight}"),), name_width - NAME_MARGIN)
+    (name,) = clip((Span(trend.name, f"{style}{highlight}"),), name_width - NAME_MARGIN)
     spans: list[Span] = [
-        ("▸" if is_selected else " ", "selected" if is_selected else ""),
+        Span("▸" if is_selected else " ", "selected" if is_selected else ""),
         deviation_arrow(trend.deviation),
         name,
     ]
     for index, count in enumerate(trend.counts[first_batch_index:]):
         pad(spans, name_width + index * COLUMN_WIDTH - 1)
-        spans.append((f"{_format_count(count):>4}", "text" if count else "faint"))
+        spans.append(Span(f"{_format_count(count):>4}", "text" if count else "faint"))
     return spans
 
 

@@ -31,10 +31,10 @@ MEASURE_HINT = "Run `faultline matrix {} --save` to measure each mitigation for 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     debrief = view.debrief
     if debrief is None:
-        return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(Span(" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     if debrief.servers is not None:
         return fit(visible_rows(ui, "mitigations", _repair_rows(debrief, width), height), width, height, ascii=ui.ascii)
-    lines: list[Row] = [] if debrief.mitigations else [((" You applied no mitigations.", "dim"),)]
+    lines: list[Row] = [] if debrief.mitigations else [(Span(" You applied no mitigations.", "dim"),)]
     for entry in debrief.mitigations:
         lines += [*_mitigation_rows(entry, width), *wrap_to_rows(entry.help, width - 2, "dim", "   ", lines_max=6)]
     lines += [(), *_single_setting_rows(debrief, width)]
@@ -52,8 +52,8 @@ def _repair_rows(debrief: Debrief, width: int) -> list[Row]:
 def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
     """Render a change and its result on one line, or wrapped if they do not fit."""
     style = {True: "good", False: "bad", None: "dim"}[entry.helped]
-    name = (f" {entry.setting}", "title")
-    result = (f"   {entry.result}", style)
+    name = Span(f" {entry.setting}", "title")
+    result = Span(f"   {entry.result}", style)
     if width_of([name, result]) < width:
         return [(name, result)]
     return [*wrap_to_rows(entry.setting, width - 2, "title", " "), *wrap_to_rows(entry.result, width - 2, style, "   ")]
@@ -73,8 +73,8 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     source = "measured on this host" if effects.measured_locally else "reference measurement"
     lines: list[Row] = [
         *warnings,
-        ((" VIOLATIONS WITH ONE SETTING CHANGED", "heading"),),
-        ((f" {NO_CHANGE:<{name_cells - 1}}{effects.unmitigated_violations:>5}", "dim"),),
+        (Span(" VIOLATIONS WITH ONE SETTING CHANGED", "heading"),),
+        (Span(f" {NO_CHANGE:<{name_cells - 1}}{effects.unmitigated_violations:>5}", "dim"),),
     ]
     for entry in effects.settings:
         lines += _setting_effect_rows(entry, name_cells, width)
@@ -88,16 +88,16 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
 
 def _setting_effect_rows(entry: SettingEffect, name_width: int, width: int) -> list[Row]:
     """Render a setting with its violation count and rating. The parts that do not fit move to further rows."""
-    spans: list[Span] = [("●" if entry.was_applied else " ", "accent"), (entry.setting, "text")]
+    spans: list[Span] = [Span("●" if entry.was_applied else " ", "accent"), Span(entry.setting, "text")]
     pad(spans, name_width)
-    spans.append((f"{entry.violations:>5}  ", "text"))
-    rating = (entry.rating.text, RATING_STYLES[entry.rating])
+    spans.append(Span(f"{entry.violations:>5}  ", "text"))
+    rating = Span(entry.rating.text, RATING_STYLES[entry.rating])
     if not entry.served_note:
         note: list[Row] = []
-    elif width_of(whole := (*spans, rating, (f": {entry.served_note}", "dim"))) <= width:
+    elif width_of(whole := (*spans, rating, Span(f": {entry.served_note}", "dim"))) <= width:
         return [whole]
     else:
         note = wrap_to_rows(entry.served_note, width - 2, "dim", "   ")
     if width_of([*spans, rating]) <= width:
         return [(*spans, rating), *note]
-    return [tuple(spans), (("   ", ""), rating), *note]
+    return [tuple(spans), (Span("   "), rating), *note]

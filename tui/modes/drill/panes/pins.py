@@ -5,7 +5,7 @@ from __future__ import annotations
 from scenarios.drill.trainee.log_lines import LineId
 from tui.modes.drill.panes.rendering import render_heading
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -14,7 +14,7 @@ NO_PINS = "No pins. Press e on a log line to pin it."
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = render_visible_blocks(rows_per_pin(view, width), 0, height - 1, "p")
-    heading = render_heading(ui, "pins", "EVIDENCE", width, hint=(("p ", "key"), ("open", "dim")))
+    heading = render_heading(ui, "pins", "EVIDENCE", width, hint=(Span("p ", "key"), Span("open", "dim")))
     return fit([heading, *lines], width, height, ascii=ui.ascii)
 
 

@@ -15,15 +15,15 @@ def render_heading(ui: UiState, pane: str, title: str, width: int, text: Row = (
     """Render the first row of a console pane: `─ TITLE text ───── hint ─`. The title shows whether it has the focus."""
     line_style = rule_style(ui, pane)
     if ui.zoom:
-        hint = (*hint, ("  z " if hint else "z ", "key"), ("all panes", "dim"))
-    right: Row = ((" ", ""), *hint, (" ─", line_style)) if hint else ()
+        hint = (*hint, Span("  z " if hint else "z ", "key"), Span("all panes", "dim"))
+    right: Row = (Span(" "), *hint, Span(" ─", line_style)) if hint else ()
     text = clip(text, heading_room(title, width) - width_of(right))
-    left: Row = (("─", line_style), render_title(ui, pane, title), *(((" ", ""), *text, (" ", "")) if text else ()))
-    return (*left, ("─" * (width - width_of(left) - width_of(right)), line_style), *right)
+    left: Row = (Span("─", line_style), render_title(ui, pane, title), *((Span(" "), *text, Span(" ")) if text else ()))
+    return (*left, Span("─" * (width - width_of(left) - width_of(right)), line_style), *right)
 
 
 def render_title(ui: UiState, pane: str, title: str) -> Span:
-    return f" {title} ", "badge" if is_focused(ui, pane) else "heading"
+    return Span(f" {title} ", "badge" if is_focused(ui, pane) else "heading")
 
 
 def rule_style(ui: UiState, pane: str) -> str:
@@ -38,8 +38,8 @@ def heading_room(title: str, width: int) -> int:
 def deviation_arrow(deviation: float) -> Span:
     """Return an up or down arrow for a metric that deviates from its baseline, or else blanks of the same width."""
     if not deviation:
-        return ("  ", "")
-    return ("↑ " if deviation > 0 else "↓ ", "warn")
+        return Span("  ")
+    return Span("↑ " if deviation > 0 else "↓ ", "warn")
 
 
 def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[Row]:
@@ -53,7 +53,10 @@ def visible_rows(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> l
     first = min(max(0, ui.scroll), max(0, len(lines) - height)) if focused else 0
     shown = [*lines[first : first + height]]
     if len(lines) > first + height > first and pane not in CONSOLE_PANES:
-        shown[-1] = ((f" … {len(lines) - first - height + 1} more lines: ", "warn"), ("↓" if focused else "tab", "key"))
+        shown[-1] = (
+            Span(f" … {len(lines) - first - height + 1} more lines: ", "warn"),
+            Span("↓" if focused else "tab", "key"),
+        )
     return shown
 
 

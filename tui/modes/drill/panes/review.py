@@ -49,7 +49,7 @@ _LAYOUTS = (
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.debrief is None:
-        return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(Span(" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     lines: list[Row] = []
     for layout in _LAYOUTS:
         lines = _render(view.debrief, layout, width, ascii=ui.ascii)
@@ -81,7 +81,7 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
         _render_steps(review, layout, width),
         _render_findings(review, layout, width),
         _render_changes(review, layout, width),
-        [(("─" * width, "frame"),), *takeaway] if layout.chart_height > 1 else takeaway,
+        [(Span("─" * width, "frame"),), *takeaway] if layout.chart_height > 1 else takeaway,
     ]
     gap: list[Row] = [()] if layout.has_gaps else []
     return [row for part in parts if part for row in (*gap, *part)]
@@ -93,16 +93,18 @@ def _render(debrief: Debrief, layout: _Layout, width: int, *, ascii: bool) -> li
 def _render_chart(review: Review, width: int, height: int, *, ascii: bool) -> list[Row]:
     label_width = max(_AXIS_WIDTH, len(review.chart_scale) + 2)
     axis = TimeAxis(0.0, max(review.duration_s, 1.0), max(1, width - label_width - 1))
-    impact: Span = review.impact, "text"
+    impact: Span = Span(review.impact, "text")
     unknown = "   ? not measured" if any(each.height is None for each in review.chart) else ""
-    lines = [render_rule((("IMPACT", "heading"),), width, (impact, (unknown, "dim")), (impact,))]
+    lines = [render_rule((Span("IMPACT", "heading"),), width, (impact, Span(unknown, "dim")), (impact,))]
 
     if review.alert_peak and height > 1:
-        lines.append(clip(((" " * label_width, ""), ("at the peak, ", "dim"), (review.alert_peak, "warn")), width))
+        lines.append(
+            clip((Span(" " * label_width), Span("at the peak, ", "dim"), Span(review.alert_peak, "warn")), width)
+        )
 
     def add_chart(label: str, samples: Sequence[Sample], chart_height: int) -> None:
         for index, bars in enumerate(draw_bars(samples, axis, chart_height, top=1.0, ascii=ascii)):
-            lines.append(((f"{'' if index else label:>{label_width - 1}} ", "axis"), *bars))
+            lines.append((Span(f"{'' if index else label:>{label_width - 1}} ", "axis"), *bars))
 
     if review.alert_periods:
         firing = (Sample(began_s, 1.0, "warn", ended_s - began_s) for began_s, ended_s in review.alert_periods)
@@ -114,19 +116,19 @@ def _render_chart(review: Review, width: int, height: int, *, ascii: bool) -> li
         if each.height is not None
     ]
     add_chart(review.chart_scale, samples, height)
-    return [*lines, ((" " * label_width, ""), *_render_marks(review, axis))]
+    return [*lines, (Span(" " * label_width), *_render_marks(review, axis))]
 
 
 def _render_marks(review: Review, axis: TimeAxis) -> list[Span]:
     """Mark the steps and the page. A mark that would cover another moves right, and a time is omitted."""
     cells = axis.width
-    marks: list[Span] = [(" ", "")] * cells
+    marks: list[Span] = [Span(" ")] * cells
 
     def is_free(start: int, stop: int) -> bool:
         return all(text == " " for text, _ in marks[max(0, start) : stop])
 
     def put(start: int, text: str, style: str) -> None:
-        marks[start : start + len(text)] = [(character, style) for character in text]
+        marks[start : start + len(text)] = [Span(character, style) for character in text]
 
     paged = None if review.paged_s is None else axis.column(review.paged_s)
     if paged is not None:
@@ -157,30 +159,30 @@ def _render_steps(review: Review, layout: _Layout, width: int) -> list[Row]:
     reads = f" (without {format_count(review.read_count, 'read-only command')})" if review.read_count else ""
     if review.other_count:
         reads = f" (without {format_count(review.read_count + review.other_count, 'other command')})"
-    captions = [((text, "dim"),) for text in (f"and what followed{reads}", "and what followed")]
-    lines = [render_rule((("WHAT YOU DID", "heading"),), width, *captions)]
+    captions = [(Span(text, "dim"),) for text in (f"and what followed{reads}", "and what followed")]
+    lines = [render_rule((Span("WHAT YOU DID", "heading"),), width, *captions)]
     if not review.steps:
         no_steps = "None of your commands had a visible effect." if review.other_count else "You changed nothing."
-        return [*lines, ((f" {no_steps}", "text"),)]
+        return [*lines, (Span(f" {no_steps}", "text"),)]
     numbered = list(enumerate(review.steps, 1))
     shown = numbered
     if len(numbered) > layout.steps:  # prefer the steps after which something changed, and the later ones
         ranked = sorted(numbered, key=lambda entry: (entry[1].sequel.tone == "good", entry[1].sequel.tone != "text"))
         shown = sorted(ranked[1 - layout.steps :], key=lambda entry: entry[0])
     room = width - width_of(_render_lead(*numbered[-1])) - 1
-    longest_action = max(width_of([("; ".join(step.actions), "")]) for _, step in shown) + 2
+    longest_action = max(width_of([Span("; ".join(step.actions))]) for _, step in shown) + 2
     longest_sequel = max(len(step.sequel.text) for _, step in shown) + 2
     action_width = min(longest_action, max(room // 2, room - longest_sequel))
     for number, step in shown:
         lead = _render_lead(number, step, len(str(len(numbered))))
         lines += _render_step(step, lead, action_width, room - action_width, layout.lines)
     if hidden := len(numbered) - len(shown):
-        lines.append(((f" … {format_count(hidden, 'more step')}: ", "dim"), ("tab", "key")))
+        lines.append((Span(f" … {format_count(hidden, 'more step')}: ", "dim"), Span("tab", "key")))
     return lines
 
 
 def _render_lead(number: int, step: Step, digits: int = 1) -> Row:
-    return (" ", ""), (f"{number:>{digits}}", "badge"), (f" {format_minutes(step.at_s):>5} ", "dim")
+    return Span(" "), Span(f"{number:>{digits}}", "badge"), Span(f" {format_minutes(step.at_s):>5} ", "dim")
 
 
 def _render_step(step: Step, lead: Row, action_width: int, sequel_width: int, lines_max: int) -> list[Row]:
@@ -189,7 +191,7 @@ def _render_step(step: Step, lead: Row, action_width: int, sequel_width: int, li
     sequel = wrap_to_rows(step.sequel.text, sequel_width, tone, f"{TONE_GLYPHS[tone]} ", tone, max(2, lines_max))
     lines = []
     for index in range(max(len(actions), len(sequel))):
-        spans = [*(lead if not index else [(" " * width_of(lead), "")]), *_row_at(actions, index)]
+        spans = [*(lead if not index else [Span(" " * width_of(lead))]), *_row_at(actions, index)]
         pad(spans, width_of(lead) + action_width)
         lines.append((*spans, *_row_at(sequel, index)))
     return lines
@@ -203,8 +205,8 @@ def _render_findings(review: Review, layout: _Layout, width: int) -> list[Row]:
     if not review.findings:
         return []
     hidden = len(review.findings) - layout.findings
-    caption: Row = ((f"{hidden} more: ", "dim"), ("tab", "key")) if hidden > 0 else ()
-    lines = [render_rule((("AT THE END", "heading"),), width, caption)]
+    caption: Row = (Span(f"{hidden} more: ", "dim"), Span("tab", "key")) if hidden > 0 else ()
+    lines = [render_rule((Span("AT THE END", "heading"),), width, caption)]
     for each in review.findings[: layout.findings]:
         lines += wrap_to_rows(each.text, width - 1, each.tone, f" {TONE_GLYPHS[each.tone]} ", each.tone, layout.lines)
     return [clip(line, width) for line in lines]
@@ -218,9 +220,9 @@ def _render_changes(review: Review, layout: _Layout, width: int) -> list[Row]:
     more: Row = ()
     if hidden := found.count - len(shown):
         risky = f" ({found.risky - len(shown)} risky)" if found.risky > len(shown) else ""
-        more = ((f"; {hidden} more{risky}: ", "dim"), ("tab", "key"))
-    captions = [((text, "dim"), *more) for text in ("not scored, so review each one", "not scored")]
-    lines = [render_rule((("LEFT CHANGED", "heading"),), width, *captions)]
+        more = (Span(f"; {hidden} more{risky}: ", "dim"), Span("tab", "key"))
+    captions = [(Span(text, "dim"), *more) for text in ("not scored, so review each one", "not scored")]
+    lines = [render_rule((Span("LEFT CHANGED", "heading"),), width, *captions)]
     for change in shown:
         if change.risk is None:
             lines += wrap_to_rows(change.text, width - 1, "text", f" {TONE_GLYPHS['text']} ", "text", layout.lines)

@@ -9,14 +9,14 @@ from __future__ import annotations
 from tui.modes.drill.debrief_view import DetailReview
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     debrief = view.debrief
     if debrief is None:
-        return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(Span(" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     parts = [("Your summary  ", debrief.summary, "accent")] if debrief.summary else []
     parts += [
         ("Root cause    ", debrief.root_cause, "good"),

@@ -12,7 +12,7 @@ from rich.cells import cell_len
 from scenarios.drill.trainee.routes import COLUMNS, RouteState
 from tui.modes.drill.panes.rendering import render_title, rule_style
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.borders import fill_to_width
 from tui.widgets.drawing.spans import clip, width_of
 
@@ -31,12 +31,12 @@ def render(view: DrillView, ui: UiState, pane: str, width: int, height: int) -> 
     narrowest, widest = _NAME_WIDTH_RANGE
     name_width = min(widest, max(narrowest, *(cell_len(route.name) for route in view.routes)))
     rule = rule_style(ui, pane)
-    title: Row = (("─", rule), render_title(ui, pane, "ROUTES"))
+    title: Row = (Span("─", rule), render_title(ui, pane, "ROUTES"))
     columns = "".join(f"{name:>{_COLUMN_WIDTH}}" for name in COLUMNS)
-    heading: Row = (*title, ("─" * (3 + name_width - width_of(title)), rule), (f"{columns} ", "dim"))
+    heading: Row = (*title, Span("─" * (3 + name_width - width_of(title)), rule), Span(f"{columns} ", "dim"))
     hidden = len(view.routes) - len(shown)
-    more: Row = ((f" {hidden} more ", "dim"),) if hidden else ()
-    heading = (*heading, ("─" * (width - width_of(heading) - width_of(more)), rule), *more)
+    more: Row = (Span(f" {hidden} more ", "dim"),) if hidden else ()
+    heading = (*heading, Span("─" * (width - width_of(heading) - width_of(more)), rule), *more)
     return [clip(row, width) for row in (heading, *(_render_route(route, name_width) for route in shown))]
 
 
@@ -57,7 +57,7 @@ def _render_route(route: RouteState, name_width: int) -> Row:
         "warn" if route.is_latency_unusual else "text",
         "dim",
     )
-    cells = ((f"{text:>{_COLUMN_WIDTH}}", each) for text, each in zip(route.format_cells(), styles, strict=True))
+    cells = (Span(f"{text:>{_COLUMN_WIDTH}}", each) for text, each in zip(route.format_cells(), styles, strict=True))
     glyph = {"text": " ", "warn": "▲", "bad": "✖"}[style]
-    name = fill_to_width(clip(((route.name, style),), name_width), name_width)
-    return ((f" {glyph} ", style), *name, *cells, (f"  {route.symptom}", style))
+    name = fill_to_width(clip((Span(route.name, style),), name_width), name_width)
+    return (Span(f" {glyph} ", style), *name, *cells, Span(f"  {route.symptom}", style))

@@ -6,7 +6,7 @@ from scenarios.drill.report.attempt_table import Attempt, format_attempts
 from tui.modes.drill.debrief_view import LostPoints, ScorePart
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import draw_bar, fit, width_of, wrap_to_rows
 
 BAR_WIDTH = 8
@@ -18,11 +18,11 @@ REASON_WIDTH_MIN = 30  # with less room beside the points, a long reason goes be
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     debrief = view.debrief
     if debrief is None:
-        return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(Span(" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     lines: list[Row] = (
         wrap_to_rows(f"not scored: {debrief.unscored_reason}", width - 2, "warn", " ")
         if debrief.unscored_reason
-        else [((f" {debrief.total} of 100", "title"),)]
+        else [(Span(f" {debrief.total} of 100", "title"),)]
     )
     changes = debrief.review.lasting_changes
     if changes is not None and changes.needs_review:
@@ -36,7 +36,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     penalties: list[Row] = []
     if debrief.penalties:
         total = sum(penalty.points for penalty in debrief.penalties)
-        penalties.append(((f" {'penalties':<{name_cells}}", "text"), (f"{-total:>4g}", "bad")))
+        penalties.append((Span(f" {'penalties':<{name_cells}}", "text"), Span(f"{-total:>4g}", "bad")))
         penalties += _deduction_rows(debrief.penalties, width)
     attempts = _attempt_rows(debrief.attempts, width)
     # In a server drill, a cap can decide the total although every part has full points.
@@ -48,19 +48,19 @@ def _attempt_rows(attempts: tuple[Attempt, ...], width: int) -> list[Row]:
     if len(attempts) < 2:
         return []
     heading, current, *earlier = (f" {line}" for line in format_attempts(attempts, width - 1))
-    return [((heading, "axis"),), ((current, "title"),), *(((line, "text"),) for line in earlier), ()]
+    return [(Span(heading, "axis"),), (Span(current, "title"),), *((Span(line, "text"),) for line in earlier), ()]
 
 
 def _part_rows(part: ScorePart, name_width: int, width: int, *, ascii: bool) -> list[Row]:
     style = "good" if part.points == part.max_points else "text" if part.points else "bad"
-    lead: Row = ((f" {part.name:<{name_width}}", "text"), (f"{part.points:>4g} of {part.max_points:<3}", style))
+    lead: Row = (Span(f" {part.name:<{name_width}}", "text"), Span(f"{part.points:>4g} of {part.max_points:<3}", style))
     if width >= PANE_WIDTH_FOR_BARS_MIN:
-        lead = (*lead, (draw_bar(part.points / part.max_points, BAR_WIDTH, ascii=ascii), style), ("  ", ""))
+        lead = (*lead, Span(draw_bar(part.points / part.max_points, BAR_WIDTH, ascii=ascii), style), Span("  "))
     room = width - width_of(lead)
     if room < min(REASON_WIDTH_MIN, len(part.reason)):
         return [lead, *wrap_to_rows(part.reason, width - 1, "dim", "   ", lines_max=REASON_LINES_MAX)]
     first, *more = wrap_to_rows(part.reason, room, "dim", lines_max=REASON_LINES_MAX)
-    return [(*lead, *first), *(((" " * width_of(lead), ""), *row) for row in more)]
+    return [(*lead, *first), *((Span(" " * width_of(lead)), *row) for row in more)]
 
 
 def _deduction_rows(deductions: tuple[LostPoints, ...], width: int) -> list[Row]:

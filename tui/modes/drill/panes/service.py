@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.drill.trainee.overview import describe_component
 from tui.modes.drill.view import DrillView
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.drawing.spans import wrap_to_rows
 
 PARAGRAPH_LINES_MAX = 8
@@ -14,7 +14,7 @@ NO_COMPONENTS = "The service is starting. Its components appear here in a few se
 def rows_per_paragraph(view: DrillView, width: int) -> list[list[Row]]:
     """Render the description of the service, and then each component with the components that it calls."""
     service = view.service
-    description: list[Row] = [((f" {service.name}", "title"),)]
+    description: list[Row] = [(Span(f" {service.name}", "title"),)]
     for text in filter(None, (service.summary, view.objective and f"Objective: {view.objective}.")):
         description += wrap_to_rows(text, width - 2, "text", " ", lines_max=PARAGRAPH_LINES_MAX)
     if not service.components:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from scenarios.drill.report.attempt_table import Attempt
 from tui.modes.drill.panes.checklist import render_checklist
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 LAST_RESULT_WIDTH_MIN = 30  # less would show only a useless beginning
@@ -20,7 +20,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit(wrap_to_rows(text, width, "accent", " ", lines_max=max(1, height)), width, height, ascii=ui.ascii)
     row = render_checklist(view, width) if view.in_progress else ()
     if ui.status and width - width_of(row) >= LAST_RESULT_WIDTH_MIN:
-        row += (("  last: ", "dim"), (ui.status.text, "text"))
+        row += (Span("  last: ", "dim"), Span(ui.status.text, "text"))
     return fit([row], width, height, ascii=ui.ascii)
 
 

@@ -31,25 +31,27 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     answers = [*_describe_requests(view)]
     if not view.has_steady_traffic and view.pages and not view.is_alert_firing:
         # A fix may work by rejecting or delaying requests, so these are no sign that the incident continues.
-        answers = [(text.replace("✖", "▲"), "warn" if style == "bad" else style) for text, style in answers]
+        answers = [Span(text.replace("✖", "▲"), "warn" if style == "bad" else style) for text, style in answers]
     if (impact := describe_impact(view)) and (impact[1] == "dim" or not view.has_steady_traffic):
         answers.insert(0, impact)
     elif impact and view.pages and all(style != "bad" for _, style in answers) and not _is_replaced(impact, view):
         # The first answer is never left out, and this one says when to resolve.
         answers.insert(0 if impact[1] == "good" else len(answers), impact)
     if missing := view.outcomes.missing_count:
-        answers.insert(0, (f"✖ {format_count(missing, 'order')} missing", "bad"))
+        answers.insert(0, Span(f"✖ {format_count(missing, 'order')} missing", "bad"))
     if view.has_steady_traffic and (total := _count_impact(view)):
-        answers.append((f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text"))
+        answers.append(
+            Span(f"{format_number(total)} affected so far" if view.has_shell else f"{total} s degraded", "text")
+        )
     kept = [*answers[:1], impact if impact and impact[1] == "good" else None]
     age: Span | None = None
     if answers and view.results_age_s is not None and not _has_outdated_results(view):
-        age = f"{view.results_age_s:.0f} s ago:", "dim"
+        age = Span(f"{view.results_age_s:.0f} s ago:", "dim")
         kept.append(age)
         answers.insert(0, age)
     if view.wait is not None:
-        kept.append((f"◌ {view.wait.describe()}", "accent"))
-        answers.insert(0, (f"◌ {view.wait.describe()}", "accent"))
+        kept.append(Span(f"◌ {view.wait.describe()}", "accent"))
+        answers.insert(0, Span(f"◌ {view.wait.describe()}", "accent"))
     return fit([_join_answers(answers, kept, age, width)], width, height, ascii=ui.ascii)
 
 
@@ -63,9 +65,9 @@ def _join_answers(answers: list[Span], kept: Sequence[Span | None], age: Span | 
     if age is not None and width_of(answers) + GAP_MIN * (len(answers) - 1) > width:
         answers.remove(age)  # a countdown is shown, which ends with new figures
     gap = " " * min(GAP_MAX, max(GAP_MIN, (width - width_of(answers)) // (len(answers) + 1)))
-    spans: list[Span] = [(" ", "")]
+    spans: list[Span] = [Span(" ")]
     for answer in answers:
-        spans += [answer, (" " if answer == age else gap, "")]
+        spans += [answer, Span(" " if answer == age else gap)]
     return tuple(spans[:-1])
 
 
@@ -87,23 +89,23 @@ def describe_impact(view: DrillView) -> Span | None:
         return None
     last = completed[-1]
     if last.state == BatchState.UNSCORED:
-        return ("○ not scored: host busy" if last.is_overloaded else "○ not scored: no valid result"), "dim"
+        return Span(("○ not scored: host busy" if last.is_overloaded else "○ not scored: no valid result"), "dim")
     if last.state == BatchState.CLEAN:
         if view.is_measuring_impact:
-            return "◌ measuring the impact", "warn"
+            return Span("◌ measuring the impact", "warn")
         if all(batch.state != BatchState.IMPACTED for batch in completed):
-            return "✓ no impact", "good"
+            return Span("✓ no impact", "good")
         if view.has_steady_traffic and view.is_alert_firing and view.batches[-1].observation.impact:
-            return "▲ not recovered", "warn"
-        return f"✓ no impact since {format_minutes(_find_impact_end_s(view))}", "good"
+            return Span("▲ not recovered", "warn")
+        return Span(f"✓ no impact since {format_minutes(_find_impact_end_s(view))}", "good")
     if view.has_steady_traffic:
-        return ("▲ not recovered" if view.is_alert_firing else "◌ confirming recovery"), "warn"
+        return Span(("▲ not recovered" if view.is_alert_firing else "◌ confirming recovery"), "warn")
     if not last.violations:
-        return f"✖ only {last.served:.0%} of requests served", "bad"
+        return Span(f"✖ only {last.served:.0%} of requests served", "bad")
     if not last.impact_count:
-        return f"✖ no {view.impact_unit}, but other checks fail", "bad"
+        return Span(f"✖ no {view.impact_unit}, but other checks fail", "bad")
     period_s = view.batches[-1].began_s - last.began_s if view.is_batch_running else view.batch_interval_s
-    return f"✖ {view.impact_unit}: {format_number(last.impact_count)} in {period_s:.0f} s", "bad"
+    return Span(f"✖ {view.impact_unit}: {format_number(last.impact_count)} in {period_s:.0f} s", "bad")
 
 
 def _find_impact_end_s(view: DrillView) -> float:
@@ -141,11 +143,11 @@ def _describe_requests(view: DrillView) -> Iterator[Span]:
                 percent = view.outcomes.error_percents[operation]
                 text = f"all {operation}s fail" if percent == 100 else f"{errors.format(percent)} of {operation}s fail"
             if not is_usual and (explained := _explain_uncounted_errors(view, errors)):
-                yield explained, "warn"
+                yield Span(explained, "warn")
             elif errors.value or not view.outcomes.missing_count:  # beside a loss, a tick would reassure
                 yield _judge((text if errors.value else "no errors") + _mark_live(view, errors), errors, 1)
         elif view.is_alert_firing:
-            yield "✖ no responses", "bad"
+            yield Span("✖ no responses", "bad")
     for name, worse, label in ((LATENCY, 1, "p99"), (TRAFFIC, -1, "traffic")):
         if (each := series.get(name)) is not None and each.value is not None:
             usual = f" (usual {each.format(each.usual)})" if each.direction == worse else ""
@@ -173,6 +175,8 @@ def _mark_live(view: DrillView, series: Series) -> str:
 def _judge(text: str, series: Series, worse: int) -> Span:
     """Mark a value as bad or good, or not at all. `worse` is the direction in which the metric gets worse."""
     if series.direction == worse:
-        return f"✖ {text}", "bad"
+        return Span(f"✖ {text}", "bad")
     value, usual = series.value or 0.0, series.usual or 0.0
-    return (f"✓ {text}", "good") if (value - usual) * worse <= USUAL_SHARE_MAX * usual else (f"○ {text}", "text")
+    return (
+        Span(f"✓ {text}", "good") if (value - usual) * worse <= USUAL_SHARE_MAX * usual else Span(f"○ {text}", "text")
+    )

@@ -5,13 +5,13 @@ from __future__ import annotations
 from cluster.text.durations import format_minutes
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.debrief is None:
-        return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([(Span(" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     events = [
         row
         for at_s, text in view.debrief.events

@@ -21,7 +21,7 @@ VERDICT_WIDTH = 8  # fits "VACUOUS"; a longer text takes its room from the title
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading and the part of the list around the selected incident."""
     if not view.catalog:
-        return fit([[(" loading incidents", "dim")]], width, height)
+        return fit([[Span(" loading incidents", "dim")]], width, height)
     lines, selected_line = _render_list(view, ui, width)
     list_height = max(0, height - 1)
     shown = window_around(len(lines), selected_line, list_height)
@@ -29,8 +29,8 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _render_heading(width: int) -> list[Span]:
-    headings = [(VARIANT_LABELS[variant].lower().ljust(VERDICT_WIDTH), "axis") for variant in VARIANTS]
-    return _join_columns([("    incident", "axis")], headings, width)
+    headings = [Span(VARIANT_LABELS[variant].lower().ljust(VERDICT_WIDTH), "axis") for variant in VARIANTS]
+    return _join_columns([Span("    incident", "axis")], headings, width)
 
 
 def _join_columns(title: list[Span], verdicts: list[Span], width: int) -> list[Span]:
@@ -51,7 +51,7 @@ def _render_list(view: IncidentView, ui: UiState, width: int) -> tuple[list[list
     for entry in view.catalog:
         if entry.family != family:
             family = entry.family
-            lines.append([(f" {family}", "heading")])
+            lines.append([Span(f" {family}", "heading")])
         is_selected = entry.slug == ui.mode_state(IncidentState).slug
         if is_selected:
             selected_line = len(lines)
@@ -80,20 +80,20 @@ def _render_entry(
     entry: CatalogEntry, width: int, running_state_by_variant: dict[str, str], *, is_selected: bool
 ) -> list[Span]:
     highlight = "+selected" if is_selected else ""
-    mark = ("▸", "selected") if is_selected else ("▶", "accent") if running_state_by_variant else (" ", "")
-    spans: list[Span] = [mark, (f"{format_incident_number(entry.number)} ", f"axis{highlight}")]
-    spans.append((entry.title, f"{'text' if entry.implemented else 'dim'}{highlight}"))
+    mark = Span("▸", "selected") if is_selected else Span("▶", "accent") if running_state_by_variant else Span(" ")
+    spans: list[Span] = [mark, Span(f"{format_incident_number(entry.number)} ", f"axis{highlight}")]
+    spans.append(Span(entry.title, f"{'text' if entry.implemented else 'dim'}{highlight}"))
     if not entry.implemented:
-        text, style = ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")
-        return _join_columns(spans, [(text.ljust(2 * VERDICT_WIDTH), style)], width)
+        text, style = Span("invalid spec", "bad") if entry.spec_error else Span("not implemented", "faint")
+        return _join_columns(spans, [Span(text.ljust(2 * VERDICT_WIDTH), style)], width)
     verdicts: list[Span] = []
     for i, variant in enumerate(VARIANTS, 1):
         verdict = entry.last_verdicts.get(variant, "")
         if variant in running_state_by_variant:
-            verdicts.append((running_state_by_variant[variant], "accent"))
+            verdicts.append(Span(running_state_by_variant[variant], "accent"))
         else:
-            verdicts.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
+            verdicts.append(Span(verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
             if variant in entry.errors and verdict != "ERROR":
-                verdicts.append((", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict
+                verdicts.append(Span(", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict
         pad(verdicts, max(i * VERDICT_WIDTH, width_of(verdicts) + 1))
     return _join_columns(spans, verdicts, width)

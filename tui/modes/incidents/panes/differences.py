@@ -33,7 +33,7 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows
 
-_MARK_BY_RATING = {Rating.BAD: (" ✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.GOOD: (" ✓", "good")}
+_MARK_BY_RATING = {Rating.BAD: Span(" ✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.GOOD: Span(" ✓", "good")}
 # A table line can stand for several items, such as orders, and starts with their names. This limits the names' width.
 _ROW_NAMES_WIDTH_MAX = 30
 _NAMES_LISTED_MAX = 3  # with more row names than this, show the first and count the others
@@ -69,7 +69,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if len(table) > table_height:
         hidden = len(table) - table_height + 1
         visible = table[1 + scrolling.first_visible_row(ui, hidden) :][: table_height - 2]
-        table = [table[0], *visible, [(f"  {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]]
+        table = [table[0], *visible, [Span(f"  {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]]
     return fit([*above, *table, *below], width, height, ascii=ui.ascii)
 
 
@@ -155,15 +155,15 @@ def render_table(comparison: Differences, width: int) -> list[Line]:
             break
         offsets.append(offsets[-1] + widest + _COLUMN_GAP)
         fitting += 1
-    heading: list[Span] = [(f"  {comparison.title}", "axis")]
+    heading: list[Span] = [Span(f"  {comparison.title}", "axis")]
     for i, title in enumerate(comparison.columns[:fitting]):
         pad(heading, offsets[i])
-        heading.append((title.rstrip(":"), "axis"))
+        heading.append(Span(title.rstrip(":"), "axis"))
     if fitting < len(comparison.columns):
-        heading.append((f"  and {len(comparison.columns) - fitting} more", "dim"))
+        heading.append(Span(f"  and {len(comparison.columns) - fitting} more", "dim"))
     lines = [heading]
     for name, row in zip(names, comparison.rows, strict=True):
-        line: list[Span] = [(f"  {name}", "")]
+        line: list[Span] = [Span(f"  {name}")]
         for i, change in enumerate(row.changes[:fitting]):
             pad(line, offsets[i])
             line += _render_change(change)
@@ -191,9 +191,9 @@ def _render_counters_and_settings(
     counted = {
         comparison.rule_names.get(name, name): change for name, change in comparison.violations_by_rule.items()
     } | counters
-    totals = [[(f"{name} ", "dim"), *_render_change(_format_numbers(change))] for name, change in counted.items()]
+    totals = [[Span(f"{name} ", "dim"), *_render_change(_format_numbers(change))] for name, change in counted.items()]
     settings: dict[str, list[Span]] = {
-        name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in comparison.settings.items()
+        name: [Span(f"{name} ", "dim"), Span(f"{a} → {b}")] for name, (a, b) in comparison.settings.items()
     }
     runs_differ = comparison.rows or any(change.broken != change.fixed for change in comparison.counters.values())
     minimal_fix = tuple(name for name in settings if runs_differ and name in comparison.sufficient_settings)
@@ -237,7 +237,7 @@ def _render_labelled_text(label: str, text: str, width: int) -> list[Line]:
     wrapped = wrap_to_rows(text, width - _LABEL_WIDTH - 1, "text", "", lines_max=8) if text else []
     lines = ["".join(part for part, _ in row) for row in wrapped]
     return [
-        [(f"  {'' if number else label:<{_LABEL_WIDTH - 2}}", "heading"), (line, "text")]
+        [Span(f"  {'' if number else label:<{_LABEL_WIDTH - 2}}", "heading"), Span(line, "text")]
         for number, line in enumerate(lines)
     ]
 
@@ -245,12 +245,12 @@ def _render_labelled_text(label: str, text: str, width: int) -> list[Line]:
 def _render_labelled_list(label: str, parts: list[list[Span]], width: int) -> list[Line]:
     """Join `parts` with dots beside a label, breaking lines only between parts."""
     lines: list[Line] = []
-    line: list[Span] = [(f"  {label:<{_LABEL_WIDTH - 2}}", "heading")]
+    line: list[Span] = [Span(f"  {label:<{_LABEL_WIDTH - 2}}", "heading")]
     for part in parts:
         if width_of(line) > _LABEL_WIDTH and width_of(line) + 3 + width_of(part) >= width:
             lines.append(line)
-            line = [(" " * _LABEL_WIDTH, "")]
-        line += [(" · ", "faint"), *part] if width_of(line) > _LABEL_WIDTH else part
+            line = [Span(" " * _LABEL_WIDTH)]
+        line += [Span(" · ", "faint"), *part] if width_of(line) > _LABEL_WIDTH else part
     return [*lines, line] if parts else []
 
 
@@ -265,11 +265,11 @@ def _render_change(change: Change) -> list[Span]:
     )  # bad in both runs, so caused by the fault
     return [
         *_render_value(change.broken, caused_by_fault=caused_by_fault),
-        (" → ", "faint"),
+        Span(" → ", "faint"),
         *_render_value(change.fixed, caused_by_fault=caused_by_fault),
     ]
 
 
 def _render_value(value: RatedValue, *, caused_by_fault: bool) -> list[Span]:
     glyph, style = (" ▒", "warn") if caused_by_fault else _MARK_BY_RATING[value.rating]
-    return [(f"{value.text or '·'}{glyph}", style or ("" if value.text else "faint"))]
+    return [Span(f"{value.text or '·'}{glyph}", style or ("" if value.text else "faint"))]

@@ -19,7 +19,7 @@ from tui.modes.incidents.panes.wording.fault_targets import describe_role, descr
 from tui.modes.incidents.panes.wording.fault_text import TERMINATING_FAULTS, describe_faults
 from tui.modes.incidents.setting_values import find_late_fix
 from tui.modes.incidents.view import IncidentView
-from tui.state import Row
+from tui.state import Row, Span
 from tui.widgets.drawing.spans import count, width_of, wrap_to_rows
 
 SUMMARY_FAULTS_MAX = 2  # faults that a summary describes; the rest are counted
@@ -120,5 +120,5 @@ def _window_description(view: IncidentView, run: RunView, target: str) -> str:
 
 
 def _longest_that_fits(texts: tuple[str, ...], width: int, style: str) -> Row:
-    text = next((text for text in texts if width_of([(text, "")]) + 2 <= width), texts[-1])
+    text = next((text for text in texts if width_of([Span(text)]) + 2 <= width), texts[-1])
     return wrap_to_rows(text, width - 1, style, " ", lines_max=1)[0]

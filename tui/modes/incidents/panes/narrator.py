@@ -9,12 +9,12 @@ from __future__ import annotations
 from scenarios.records.outcome import variant_name
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes import manual_prompt
-from tui.modes.incidents.panes.wording.progress_text import Sentence, describe_progress
+from tui.modes.incidents.panes.wording.progress_text import describe_progress
 from tui.modes.incidents.panes.wording.result_text import describe_finished_runs
 from tui.modes.incidents.setting_values import displayed_values, editable_values
 from tui.modes.incidents.state import BROKEN, FIXED, IncidentState
 from tui.modes.incidents.view import IncidentView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, join_names
 from tui.widgets.narration import wrap_narration
 
@@ -34,18 +34,18 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(wrap_narration(*current_sentence(view, ui), ui, width, height), width, height, ascii=ui.ascii)
 
 
-def current_sentence(view: IncidentView, ui: UiState) -> Sentence:
+def current_sentence(view: IncidentView, ui: UiState) -> Span:
     """Return the text and style for the catalog, a run in progress, or the finished runs."""
     state = ui.mode_state(IncidentState)
     incident = view.incident
     if ui.screen == "incidents":
         return _describe_catalog_entry(view, ui)
     if incident is None:
-        return "Loading the incident.", "dim"
+        return Span("Loading the incident.", "dim")
     if incident.spec_error:
-        return f"The incident spec is invalid: {incident.spec_error}", "bad"
+        return Span(f"The incident spec is invalid: {incident.spec_error}", "bad")
     if not incident.implemented:
-        return f"{incident.slug} is not implemented yet; only its original report is available.", "dim"
+        return Span(f"{incident.slug} is not implemented yet; only its original report is available.", "dim")
     pending = [
         variant for variant in view.running_variants if variant not in view.runs or view.runs[variant].outcome is None
     ]
@@ -53,9 +53,9 @@ def current_sentence(view: IncidentView, ui: UiState) -> Sentence:
         if variant in view.runs and view.runs[variant].description is not None:
             return describe_progress(view, variant, view.runs[variant])
     if pending or view.queued_variants:
-        return "The run is starting.", "dim"
+        return Span("The run is starting.", "dim")
     return (
-        (_describe_next_run(view, incident, state.variant), "text")
+        Span(_describe_next_run(view, incident, state.variant), "text")
         if _has_pending_settings(view, state.variant)
         else describe_finished_runs(view, incident, ui)
     )
@@ -86,25 +86,25 @@ def _describe_next_run(view: IncidentView, incident: IncidentDetails, variant: s
     return f"{message} {name}: {' '.join(description.split()).replace('; ', ', ').removesuffix('.')}."
 
 
-def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
+def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Span:
     """Describe the state or latest result of the incident that is selected in the catalog."""
     selected = next((entry for entry in view.catalog if entry.slug == ui.mode_state(IncidentState).slug), None)
     if selected is not None and view.awaits_input:
-        return f"{selected.title}: the run is waiting for you to choose a fault. Press enter to open it.", "warn"
+        return Span(f"{selected.title}: the run is waiting for you to choose a fault. Press enter to open it.", "warn")
     if selected is not None and view.is_busy:
-        return f"{selected.title}: a run is in progress. Press enter to open it.", "accent"
+        return Span(f"{selected.title}: a run is in progress. Press enter to open it.", "accent")
     if selected is None:
-        return "Each incident runs a broken and a fixed variant on real processes, under the same faults.", "dim"
+        return Span("Each incident runs a broken and a fixed variant on real processes, under the same faults.", "dim")
     if selected.spec_error:
-        return f"{selected.title}: the incident spec is invalid: {selected.spec_error}", "bad"
+        return Span(f"{selected.title}: the incident spec is invalid: {selected.spec_error}", "bad")
     if not selected.implemented:
-        return f"{selected.title}: not implemented yet; only its original report is available.", "dim"
+        return Span(f"{selected.title}: not implemented yet; only its original report is available.", "dim")
     if selected.errors:
         variant, explanation = next(iter(selected.errors.items()))
-        return (
+        return Span(
             f"{selected.title}: the latest {variant_name(variant)} run ended without a verdict. {explanation}",
             "warn",
         )
     if selected.last_verdicts.get(BROKEN) == "FAIL" and selected.last_verdicts.get(FIXED) == "PASS":
-        return f"{selected.title}: the latest broken run failed and the latest fixed run passed.", "good"
-    return f"{selected.title}: press enter to open it, or v to run the broken and fixed variants.", "text"
+        return Span(f"{selected.title}: the latest broken run failed and the latest fixed run passed.", "good")
+    return Span(f"{selected.title}: press enter to open it, or v to run the broken and fixed variants.", "text")

@@ -60,25 +60,25 @@ def abbreviate_run_state(
     run = view.runs.get(variant)
     if run is not None and run.outcome is not None:
         violations = run.outcome.violations.count
-        return f"{run.outcome.verdict}{f' {format_number(violations)}' if violations else ''}", style
-    return text, style
+        return Span(f"{run.outcome.verdict}{f' {format_number(violations)}' if violations else ''}", style)
+    return Span(text, style)
 
 
 def _describe_state(view: IncidentView, variant: str, progress_format: ProgressFormat) -> Span:
     run = view.runs.get(variant)
     if variant in view.queued_variants:
-        return "queued", "dim"
+        return Span("queued", "dim")
     if run is None:
-        return ("starting", "dim") if variant in view.running_variants else ("not run yet", "dim")
+        return Span("starting", "dim") if variant in view.running_variants else Span("not run yet", "dim")
     if run.outcome is not None:
         return _describe_verdict(run)
     if run.lost_reason:
-        return "ended without a verdict", "bad"
+        return Span("ended without a verdict", "bad")
     if run.pending_faults:  # a manual run that is waiting for the user to choose a fault
-        return f"FROZEN {run.frozen_ns // 1_000_000_000} s", "warn"
+        return Span(f"FROZEN {run.frozen_ns // 1_000_000_000} s", "warn")
     if run.phase != "running":
-        return PHASE_LABELS[run.phase], "accent"
-    return _describe_progress(run, view.expected_duration_s.get(variant, 0.0), progress_format), "accent"
+        return Span(PHASE_LABELS[run.phase], "accent")
+    return Span(_describe_progress(run, view.expected_duration_s.get(variant, 0.0), progress_format), "accent")
 
 
 def _describe_progress(run: RunView, expected_s: float, progress_format: ProgressFormat) -> str:
@@ -116,7 +116,7 @@ def _describe_verdict(run: RunView) -> Span:
     assert run.outcome is not None
     verdict = run.outcome.verdict
     text = f"{verdict}  {count(run.outcome.violations.count, 'violation')}" if verdict in ("FAIL", "PASS") else verdict
-    return text, VERDICT_STYLES[verdict]
+    return Span(text, VERDICT_STYLES[verdict])
 
 
 def elapsed_us(run: RunView) -> int:
@@ -143,7 +143,7 @@ def process_glyph(process: ObservedProcess, run: RunView, *, ascii: bool) -> Spa
     """Return the glyph and style for a process's state."""
     node_state = _NODE_STATE_BY_PROCESS_STATE[display_state(process, run)]
     shape, plain, _ = NODE_GLYPHS[node_state]
-    return plain if ascii else shape, node_state
+    return Span(plain if ascii else shape, node_state)
 
 
 def process_state_letter(process: ObservedProcess, run: RunView) -> str:

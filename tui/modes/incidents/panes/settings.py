@@ -23,7 +23,7 @@ DESCRIPTION_HEIGHT_MIN = 5  # minimum height for showing the selected setting's 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the settings around the selected one, followed by its description."""
     if not view.settings:
-        return fit([[(" no settings", "dim")]], width, height)
+        return fit([[Span(" no settings", "dim")]], width, height)
     selected_index = next(
         (i for i, setting in enumerate(view.settings) if setting.name == ui.mode_state(IncidentState).setting), 0
     )
@@ -84,13 +84,13 @@ def _display_value(view: IncidentView, variant: str, name: str) -> tuple[str, bo
 
 
 def _render_heading(view: IncidentView, position_text: str, offsets: list[int]) -> list[Span]:
-    spans: list[Span] = [("  setting", "axis"), (position_text, "dim")]
+    spans: list[Span] = [Span("  setting", "axis"), Span(position_text, "dim")]
     for i, variant in enumerate(VARIANTS):
         pad(spans, offsets[i])
-        spans.append((VARIANT_LABELS[variant].lower(), "axis"))
+        spans.append(Span(VARIANT_LABELS[variant].lower(), "axis"))
     if _has_pending_values(view):
         pad(spans, offsets[-1])
-        spans.append((NEXT_RUN_NOTE, "warn"))
+        spans.append(Span(NEXT_RUN_NOTE, "warn"))
     return spans
 
 
@@ -105,8 +105,8 @@ def _render_setting(
     state = ui.mode_state(IncidentState)
     highlight = "+selected" if is_selected else ""
     spans: list[Span] = [
-        ("▸ " if is_selected else "  ", "selected" if is_selected else ""),
-        (setting.name, f"title{highlight}"),
+        Span("▸ " if is_selected else "  ", "selected" if is_selected else ""),
+        Span(setting.name, f"title{highlight}"),
     ]
     for i, variant in enumerate(VARIANTS):
         pad(spans, offsets[i])
@@ -114,8 +114,8 @@ def _render_setting(
         changed = not is_pending and value != setting.default_value(variant)
         value += CHANGED_MARK if changed else ""
         style = "warn" if is_pending or changed else "accent" if setting.broken_value != setting.fixed_value else "dim"
-        spans.append((value, f"{style}{'+selected' if is_selected and variant == state.variant else ''}"))
+        spans.append(Span(value, f"{style}{'+selected' if is_selected and variant == state.variant else ''}"))
     pad(spans, offsets[-1])
     live = setting.is_live and view.accepts_commands(state.variant)
-    spans.append((LIVE_NOTE if live else "live" if setting.is_live else "", "key" if live else "warn"))
+    spans.append(Span(LIVE_NOTE if live else "live" if setting.is_live else "", "key" if live else "warn"))
     return spans

@@ -18,7 +18,7 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
     last action was `pause w1`.
     """
     state = ui.mode_state(IncidentState)
-    spans: list[Span] = [(" ", "")]
+    spans: list[Span] = [Span(" ")]
     if ui.screen == "run":
         run = view.runs.get(state.variant)
         between = (
@@ -28,25 +28,25 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
         )
         if state.process:
             spans += [
-                ("target ", "dim"),
-                (state.process, "text"),
-                (f" (proxy between {between})" if between else "", "dim"),
-                (", ", "dim"),
+                Span("target ", "dim"),
+                Span(state.process, "text"),
+                Span(f" (proxy between {between})" if between else "", "dim"),
+                Span(", ", "dim"),
             ]
-        spans.append((f"{variant_name(state.variant)} run", "dim"))
+        spans.append(Span(f"{variant_name(state.variant)} run", "dim"))
         if ui.pane == PICTURE_PANE and not ui.status:  # a narrow footer has no room for the key to the other picture
             key, other = ("→", "fixed") if state.variant == BROKEN else ("←", "broken")
-            spans += [(" (", "dim"), (key, "key"), (f" {other})", "dim")]
+            spans += [Span(" (", "dim"), Span(key, "key"), Span(f" {other})", "dim")]
         short = ui.status.shortest
-        setting_spans: list[Span] = [("   setting ", "dim"), (state.setting or "–", "text")]
+        setting_spans: list[Span] = [Span("   setting ", "dim"), Span(state.setting or "–", "text")]
         # Omit the setting if the last action needs the space. The footer's label for the t key also names it.
         if not short or width_of([*spans, *setting_spans]) + len(f"{LAST_COMMAND_LABEL}{short}") <= width:
             spans += setting_spans
     else:
-        spans += [("incident ", "dim"), (state.slug or "–", "text")]
+        spans += [Span("incident ", "dim"), Span(state.slug or "–", "text")]
     if not ui.armed:
-        spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
+        spans += [Span("   "), Span("disarmed (! to arm)", "warn")]
     if ui.status:
         free_width = width - width_of(spans) - len(LAST_COMMAND_LABEL)
-        spans += [(LAST_COMMAND_LABEL, "dim"), (ui.status.fitted(free_width), "text")]
+        spans += [Span(LAST_COMMAND_LABEL, "dim"), Span(ui.status.fitted(free_width), "text")]
     return [clip(tuple(spans), width)]

@@ -29,7 +29,7 @@ INDIVIDUAL_GLYPHS_MAX = 20  # up to this many processes always get a glyph each
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if ui.screen == "incidents":
         return fit(
-            [[(" ↑ ↓ select · enter open · b run broken · c run fixed · v run both", "dim")]],
+            [[Span(" ↑ ↓ select · enter open · b run broken · c run fixed · v run both", "dim")]],
             width,
             height,
             ascii=ui.ascii,
@@ -42,7 +42,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             if broken.faults
             else "no faults (only the settings differ)"
         )
-        return fit([[(f" {SHARED_FAULTS_LABEL}", "warn"), (shared_faults, "text")]], width, height, ascii=ui.ascii)
+        return fit(
+            [[Span(f" {SHARED_FAULTS_LABEL}", "warn"), Span(shared_faults, "text")]], width, height, ascii=ui.ascii
+        )
     if not view.is_busy and (
         summary := _render_changed_run_summary(view, ui, width)
         or _render_late_fix_summary(view, ui)
@@ -66,25 +68,32 @@ def _render_process_states(view: IncidentView, ui: UiState, width: int) -> list[
     for variant, run in ({selected: shown[selected]} if has_names else shown).items():
         is_selected = variant == selected
         spans += [
-            ("▸" if is_selected else " ", "selected" if is_selected else ""),
-            (f"{VARIANT_LABELS[variant]} ", "title" if is_selected else "dim"),
-            ("[", "faint"),
+            Span("▸" if is_selected else " ", "selected" if is_selected else ""),
+            Span(f"{VARIANT_LABELS[variant]} ", "title" if is_selected else "dim"),
+            Span("[", "faint"),
         ]
         if has_names:
-            spans += [*_render_process_names(run, ui, width - LABEL_WIDTH), ("] ", "faint"), ("↑↓ target ", "dim")]
+            spans += [
+                *_render_process_names(run, ui, width - LABEL_WIDTH),
+                Span("] ", "faint"),
+                Span("↑↓ target ", "dim"),
+            ]
         else:
             spans += _render_process_glyphs(run, ui, width // len(shown) - LABEL_WIDTH)
-            records = (f"{count(sum(run.record_counts.values()), 'record')} ", "dim")
-            spans += [("] ", "faint"), ("earlier run ", "warn") if view.is_from_earlier_session(variant) else records]
+            records = Span(f"{count(sum(run.record_counts.values()), 'record')} ", "dim")
+            spans += [
+                Span("] ", "faint"),
+                Span("earlier run ", "warn") if view.is_from_earlier_session(variant) else records,
+            ]
         if run.unsent_bytes >= BACKLOG_WARNING_BYTES:
-            spans.append((f"{run.unsent_bytes // 1024} kB behind ", "warn"))
+            spans.append(Span(f"{run.unsent_bytes // 1024} kB behind ", "warn"))
     if view.is_busy:
         placeholder = " starting a run"
     elif view.runs:
         placeholder = " the run stopped before it wrote any records"
     else:
         placeholder = " no runs yet"
-    return spans or [(placeholder, "dim")]
+    return spans or [Span(placeholder, "dim")]
 
 
 def _render_process_names(run: RunView, ui: UiState, max_width: int) -> list[Span]:
@@ -94,8 +103,8 @@ def _render_process_names(run: RunView, ui: UiState, max_width: int) -> list[Spa
     entries: list[list[Span]] = [
         [
             process_glyph(each, run, ascii=ui.ascii),
-            (f"▸{target}", "selected") if each.name == target else (f" {each.name}", "dim"),
-            (" ", ""),
+            Span(f"▸{target}", "selected") if each.name == target else Span(f" {each.name}", "dim"),
+            Span(" "),
         ]
         for each in processes
     ]
@@ -136,15 +145,15 @@ def _render_changed_run_summary(view: IncidentView, ui: UiState, width: int) -> 
             passed = outcome.verdict == "PASS"
             before = view.baseline_violations if variant == BROKEN else 0
             result_text = outcome.verdict if passed else f"FAIL {format_number(outcome.violations.count)}"
-            prefix: Span = (f" {VARIANT_LABELS[variant]} ", "title")
+            prefix: Span = Span(f" {VARIANT_LABELS[variant]} ", "title")
             result: list[Span] = [
-                (f"FAIL {format_number(before)} → " if before else "", "bad"),
-                (result_text, "good" if passed else "bad"),
-                (f", {_classify_result(view, outcome)}" if before else "", "text"),
+                Span(f"FAIL {format_number(before)} → " if before else "", "bad"),
+                Span(result_text, "good" if passed else "bad"),
+                Span(f", {_classify_result(view, outcome)}" if before else "", "text"),
             ]
             return [
                 prefix,
-                (f"{_describe_setting_changes(modified, width - width_of([prefix, *result]) - 2)}: ", "warn"),
+                Span(f"{_describe_setting_changes(modified, width - width_of([prefix, *result]) - 2)}: ", "warn"),
                 *result,
             ]
     return []
@@ -158,9 +167,9 @@ def _render_late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
     if late_fix is None or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
     return [
-        (f" {VARIANT_LABELS[state.variant]} ", "title"),
-        (f"{late_fix.assignment} ", "warn"),
-        (f"was set mid-run: {late_fix.limitation}", "text"),
+        Span(f" {VARIANT_LABELS[state.variant]} ", "title"),
+        Span(f"{late_fix.assignment} ", "warn"),
+        Span(f"was set mid-run: {late_fix.limitation}", "text"),
     ]
 
 
@@ -174,13 +183,13 @@ def _render_unmet_conditions(view: IncidentView, ui: UiState, width: int) -> lis
     outcome = view.runs[state.variant].outcome if state.variant in view.runs else None
     if outcome is None or not outcome.manual_action_log or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
-    prefix: list[Span] = [(f" {VARIANT_LABELS[state.variant]} ", "title"), ("inconclusive. Not met: ", "warn")]
+    prefix: list[Span] = [Span(f" {VARIANT_LABELS[state.variant]} ", "title"), Span("inconclusive. Not met: ", "warn")]
     max_width = width - width_of(prefix) - 1
     unmet = sorted((name for name, met in outcome.labelled_coverage().items() if not met), key=len)
     summary = join_texts_that_fit(unmet, max_width)
     if len(summary) > max_width:
         summary = f"{count(len(unmet), 'condition')}, see VERDICT (tab)"
-    return [*prefix, (summary, "text")] if unmet else []
+    return [*prefix, Span(summary, "text")] if unmet else []
 
 
 def _describe_setting_changes(changes: dict[str, tuple[str, str]], max_width: int) -> str:
@@ -210,4 +219,4 @@ def _render_process_glyphs(run: RunView, ui: UiState, max_width: int) -> list[Sp
     if len(glyphs) <= max(max_width, INDIVIDUAL_GLYPHS_MAX):
         return glyphs
     counted = Counter(glyphs).items()
-    return [(f"{' ' if i else ''}{glyph}{count}", style) for i, ((glyph, style), count) in enumerate(counted)]
+    return [Span(f"{' ' if i else ''}{glyph}{count}", style) for i, ((glyph, style), count) in enumerate(counted)]

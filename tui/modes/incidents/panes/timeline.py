@@ -52,7 +52,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     state = ui.mode_state(IncidentState)
     variants = [variant for variant in VARIANTS if variant in view.runs and view.runs[variant].description is not None]
     if not variants:
-        return fit([[(" no runs yet", "dim")]], width, height)
+        return fit([[Span(" no runs yet", "dim")]], width, height)
     runs = [view.runs[variant] for variant in variants]
     span_ns = axis_duration_ns(runs)
     priorities = _lane_priorities(runs)
@@ -71,8 +71,8 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     lines: list[Line] = []
     for i in range(min(height, max(len(left), len(right)))):
         spans = list(fit([left[i]], half, 1)[0]) if i < len(left) else []
-        spans.append((" " * (half - width_of(spans)), ""))
-        lines.append([*spans, ("│", "frame"), *(right[i] if i < len(right) else [])])
+        spans.append(Span(" " * (half - width_of(spans))))
+        lines.append([*spans, Span("│", "frame"), *(right[i] if i < len(right) else [])])
     return fit(lines, width, height, ascii=ui.ascii)
 
 
@@ -80,7 +80,7 @@ def render_legend(width: int, *, ascii: bool = False) -> Row:
     """Explain the timeline's symbols in one row, with as many whole entries as fit."""
     spans: list[Span] = []
     for symbol, style, meaning in LEGEND:
-        entry = [(f"  {symbol}", style), (f" {meaning}", "dim")]
+        entry = [Span(f"  {symbol}", style), Span(f" {meaning}", "dim")]
         if width_of([*spans, *entry]) > width:
             break
         spans += entry
@@ -143,7 +143,7 @@ def _render_variant(
         # The z key enlarges the focused pane.
         zoom_hint = "z to show" if ui.pane == TIMELINE_PANE else "focus this pane and press z"
         key_hint = "↑ ↓ to scroll" if ui.zoom else zoom_hint
-        lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
+        lines.append([Span(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
     elif variant == state.variant and state.process in run.processes:
         lines += _render_trace_events(run, state.process, axis, height - len(lines))
     return lines
@@ -157,8 +157,8 @@ def _render_trace_events(run: RunView, process_name: str, axis: TimeAxis, height
     events = [event for event in run.trace_events if event.process == process_name]
     if height < TRACE_ROWS_MIN or not events:
         return []
-    lines: list[Line] = [[(f" {process_name} trace", "axis")]]
+    lines: list[Line] = [[Span(f" {process_name} trace", "axis")]]
     for event in events[-(height - 1) :]:
         at_ms = (event.at_ns - axis.start_ns) // 1_000_000
-        lines.append([(f" {at_ms / 1_000:8.3f} s  ", "axis"), (f"{event.event:<22} ", ""), (event.text, "dim")])
+        lines.append([Span(f" {at_ms / 1_000:8.3f} s  ", "axis"), Span(f"{event.event:<22} "), Span(event.text, "dim")])
     return lines

@@ -15,23 +15,23 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 from tui.widgets.tabs import title_width, waiting_badge, with_tabs
 
-_LOGO: Span = ("╱╱ ", "accent")
-_SEPARATOR: Span = (" │ ", "line")
+_LOGO: Span = Span("╱╱ ", "accent")
+_SEPARATOR: Span = Span(" │ ", "line")
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the longest form of the title that fits, dropping parts from the right if necessary."""
     max_width = title_width(ui, width)
-    full = [[("faultline", "title")], *_build_parts(view, ui, brief=False)]
+    full = [[Span("faultline", "title")], *_build_parts(view, ui, brief=False)]
     forms = [full, *(_build_parts(view, ui, brief=True, progress_format=form) for form in ProgressFormat)]
     is_active = ui.waiting or (view.running_variants and view.incident is not None and ui.screen != "incidents")
     if is_active and _width_needed(forms[-1][:2]) > max_width:
         # The state of an active run is shown nowhere else, so it replaces the name. The narrator reports the verdicts.
         forms += [form[1:] for form in forms[1:]]
     parts = next((form for form in forms if _width_needed(form) <= max_width), forms[-1])
-    left: list[Span] = [(" ", ""), *parts[0]]
+    left: list[Span] = [Span(" "), *parts[0]]
     if width_of(left) > max_width:
-        left = [(" ", ""), parts[0][-1]]  # omit the label
+        left = [Span(" "), parts[0][-1]]  # omit the label
     if _width_needed(parts) + width_of([_LOGO]) <= max_width:
         left.insert(1, _LOGO)
     for part in [*parts[1:], *_render_seed_and_time_scale(view, ui)]:
@@ -58,17 +58,19 @@ def _build_parts(
         implemented = sum(1 for entry in view.catalog if entry.implemented)
         total = len(view.catalog)
         return [
-            [("INCIDENTS", "badge")],
+            [Span("INCIDENTS", "badge")],
             *badge,
-            [(f"{total} available" if implemented == total else f"{implemented} of {total} available", "dim")],
+            [Span(f"{total} available" if implemented == total else f"{implemented} of {total} available", "dim")],
         ]
-    named = (f"{view.incident.number:02} {view.incident.slug}" if view.incident.number else view.incident.slug, "title")
-    parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *badge]
+    named = Span(
+        f"{view.incident.number:02} {view.incident.slug}" if view.incident.number else view.incident.slug, "title"
+    )
+    parts: list[list[Span]] = [[named] if brief else [Span("INCIDENT", "badge"), Span(" "), named], *badge]
     frozen_variant = next((variant for variant, run in view.runs.items() if run.pending_faults), "")
     if frozen_variant:
-        parts.append([(describe_run_state(view, frozen_variant)[0], "warn")])
+        parts.append([Span(describe_run_state(view, frozen_variant)[0], "warn")])
     elif view.manual_variants and not brief:
-        parts.append([("MANUAL", "warn")])
+        parts.append([Span("MANUAL", "warn")])
     both_running = all(
         variant in view.running_variants and variant in view.runs and view.runs[variant].phase == "running"
         for variant in VARIANTS
@@ -88,17 +90,21 @@ def _build_parts(
             continue
         if both_running and not _has_separate_origins(view):
             if variant == max(VARIANTS, key=view.remaining_s):
-                parts.append([("both ", "dim"), (abbreviate_run_state(view, variant, progress_format)[0], "accent")])
+                parts.append(
+                    [Span("both ", "dim"), Span(abbreviate_run_state(view, variant, progress_format)[0], "accent")]
+                )
             continue
         unlabelled = brief and view.comparable_outcomes is not None
-        label = [] if unlabelled else [(f"{VARIANT_LABELS[variant].lower()}{_change_marker(view, variant)} ", "dim")]
+        label = (
+            [] if unlabelled else [Span(f"{VARIANT_LABELS[variant].lower()}{_change_marker(view, variant)} ", "dim")]
+        )
         parts.append([*label, abbreviate_run_state(view, variant, progress_format)])
         description = view.runs[variant].description if variant in view.runs else None
         if _has_separate_origins(view) and description is not None and not brief:
             seed = "" if ui.presenting else f" seed {description.seed}"
-            parts[-1].append((f"{seed}{f' time ×{description.scale:g}' if description.scale != 1 else ''}", "warn"))
+            parts[-1].append(Span(f"{seed}{f' time ×{description.scale:g}' if description.scale != 1 else ''}", "warn"))
         if brief and not frozen_variant and variant == next(iter(view.manual_variants), ""):
-            parts.append([("MANUAL", "warn")])  # before the other variant, which may not fit
+            parts.append([Span("MANUAL", "warn")])  # before the other variant, which may not fit
     return parts
 
 
@@ -127,5 +133,5 @@ def _render_seed_and_time_scale(view: IncidentView, ui: UiState) -> list[list[Sp
     common = next((run.description for run in view.runs.values() if run.description is not None), None)
     if ui.screen == "incidents" or view.incident is None or common is None or _has_separate_origins(view):
         return []
-    parts: list[list[Span]] = [] if ui.presenting else [[(f"seed {common.seed}", "dim")]]
-    return [*parts, *([[(f"time ×{common.scale:g}", "warn")]] if common.scale != 1 else [])]
+    parts: list[list[Span]] = [] if ui.presenting else [[Span(f"seed {common.seed}", "dim")]]
+    return [*parts, *([[Span(f"time ×{common.scale:g}", "warn")]] if common.scale != 1 else [])]

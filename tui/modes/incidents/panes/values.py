@@ -19,8 +19,8 @@ from tui.state import Span
 from tui.widgets.drawing.spans import draw_bar
 
 GAUGE_WIDTH = 10
-CAUSED_BY_FAULT_MARK = ("▒", "warn")
-_MARK_BY_RATING = {Rating.BAD: ("✖", "bad"), Rating.NEUTRAL: ("", ""), Rating.GOOD: ("✓", "good")}
+CAUSED_BY_FAULT_MARK = Span("▒", "warn")
+_MARK_BY_RATING = {Rating.BAD: Span("✖", "bad"), Rating.NEUTRAL: Span(""), Rating.GOOD: Span("✓", "good")}
 
 
 def cell_mark(run: RunView, row_name: str, column_index: int) -> Span:

@@ -26,7 +26,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the verdict, its conditions, and the violations around the selected one."""
     state = ui.mode_state(IncidentState)
     summary, style = describe_run_state(view, state.variant)
-    head: list[Span] = [(f" {VARIANT_LABELS[state.variant].lower()} ", "dim"), (summary, style)]
+    head: list[Span] = [Span(f" {VARIANT_LABELS[state.variant].lower()} ", "dim"), Span(summary, style)]
     run = view.runs.get(state.variant)
     if run is None or run.outcome is None:
         explanation = (
@@ -43,7 +43,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     outcome = run.outcome
     entries = [*head, *_render_violated_rules(run.view_spec, outcome, width - width_of(head))]
     metrics: list[Span] = [
-        (f"   {name} {group_digits(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()
+        Span(f"   {name} {group_digits(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()
     ]
     lines: list[Sequence[Span]] = [_drop_overflow([*entries, *metrics], width, spans_min=len(entries))]
     blocks = _render_violations(outcome, ui, width)
@@ -76,8 +76,8 @@ def _render_conditions(outcome: Outcome, width: int, height: int) -> list[list[R
     met.sort()
     kept = next((n for n in range(len(parts), 0, -1) if sum(map(len, parts[:n])) < height), 0)
     if kept:
-        glyph = (" ✓ ", "good") if met[kept] else (" … ", "dim")
-        return [*parts[:kept], [(glyph, (f"{len(parts) - kept} more", "dim"))]]
+        glyph = Span(" ✓ ", "good") if met[kept] else Span(" … ", "dim")
+        return [*parts[:kept], [(glyph, Span(f"{len(parts) - kept} more", "dim"))]]
     return [] if outcome.violations.evidence else parts[:1]
 
 
@@ -89,8 +89,8 @@ def _render_violated_rules(view: View, outcome: Outcome, max_width: int) -> list
             f"{format_number(count)} × {rule_display_name(view, rule)}" for rule, count in rules[:shown]
         )
         summary += f" +{len(rules) - shown}" if shown < len(rules) else ""
-        if width_of([(summary, "")]) <= max_width:
-            return [(summary, "bad")]
+        if width_of([Span(summary)]) <= max_width:
+            return [Span(summary, "bad")]
     return []
 
 
@@ -113,7 +113,11 @@ def _render_violations(outcome: Outcome, ui: UiState, width: int) -> list[list[R
             "   ",
             lines_max=ITEM_LINES_MAX if is_selected else 3,
         )
-        head: list[Span] = [("▸" if is_selected else " ", "selected" if is_selected else ""), ("✖ ", "bad"), *first[1:]]
-        locations = [] if more else [(f"  {record}", "dim") for record in evidence.records]
+        head: list[Span] = [
+            Span("▸" if is_selected else " ", "selected" if is_selected else ""),
+            Span("✖ ", "bad"),
+            *first[1:],
+        ]
+        locations = [] if more else [Span(f"  {record}", "dim") for record in evidence.records]
         blocks.append([tuple(_drop_overflow([*head, *locations], width, spans_min=len(head))), *more])
     return blocks

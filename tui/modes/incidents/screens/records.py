@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
 from tui.shell.painting.painter import Painter
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.themes import ThemeStyles
 
 
@@ -25,10 +25,10 @@ class RecordsScreen(Overlay):
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         lines: list[Row] = []
         for location, record in self._records:
-            lines.append(((location, "heading"),))
+            lines.append((Span(location, "heading"),))
             text_width = max(20, width - 2)
             for line in record.splitlines() or [""]:
-                lines += [((f"  {line[i : i + text_width]}", ""),) for i in range(0, max(1, len(line)), text_width)]
+                lines += [(Span(f"  {line[i : i + text_width]}"),) for i in range(0, max(1, len(line)), text_width)]
             lines.append(())
         return lines[:ROWS_MAX]
 

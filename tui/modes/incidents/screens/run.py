@@ -25,7 +25,7 @@ from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
 from tui.shell.screen import ModeScreen
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import width_of
 
 # Sizes in terminal lines.
@@ -110,17 +110,17 @@ class RunScreen(ModeScreen):
         """
         assert isinstance(view, IncidentView)
         if pane == "differences":
-            return (("   enter ", "key"), ("all rows", "dim"))
+            return (Span("   enter ", "key"), Span("all rows", "dim"))
         if pane == "incident_timeline":
             return render_legend(max_width, ascii=self._ascii)
         if pane not in VARIANTS:
             return ()
         settings = sorted(notable_settings(view, pane), key=lambda setting: not setting.is_changed)
         labels = tuple(
-            (f"  {name}={value}{CHANGED_MARK}", "warn") if is_changed else (f"  {name}={value}", "dim")
+            Span(f"  {name}={value}{CHANGED_MARK}", "warn") if is_changed else Span(f"  {name}={value}", "dim")
             for name, value, is_changed in settings
         )
-        labels = (("  earlier run", "warn"), *labels) if view.is_from_earlier_session(pane) else labels
+        labels = (Span("  earlier run", "warn"), *labels) if view.is_from_earlier_session(pane) else labels
         return keep_parts_that_fit(labels, max_width)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
@@ -167,4 +167,4 @@ def keep_parts_that_fit(parts: Row, max_width: int) -> Row:
     kept = len(parts)
     while kept and width_of(parts[:kept]) + OMITTED_COUNT_WIDTH * (kept < len(parts)) > max_width:
         kept -= 1
-    return parts if kept == len(parts) else (*parts[:kept], (f"  +{len(parts) - kept}", "dim"))
+    return parts if kept == len(parts) else (*parts[:kept], Span(f"  +{len(parts) - kept}", "dim"))

@@ -10,7 +10,7 @@ from cluster.text.wrapping import wrap
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, measure_label_width
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, clip, fit, format_clock, truncate_at_clause, width_of, window_around
 
 LINES_PER_EVENT_MAX = 4
@@ -61,7 +61,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the events that match the filter, around the selected one."""
     lines = filtered_groups(view, ui)
     if not lines:
-        return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
+        return fit([[Span(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
     node_width = measure_label_width(view) + 1
     selected = selected_index(lines, ui)
     entries = {
@@ -81,10 +81,10 @@ def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: i
     hundredths = max(0, group.first_us - lab_start_us) // 10_000 % 10
     style_suffix = "+selected" if is_selected else ""
     head: Row = (
-        ("▸" if is_selected else " ", "selected" if is_selected else "axis"),
-        (f"{format_clock(group.first_us, lab_start_us)}{hundredths} ", f"axis{style_suffix}"),
-        (label_reporters(view, group).ljust(node_width), f"dim{style_suffix}"),
-        (f"{display_tag(group.kind):<8}", KIND_STYLES.get(group.kind, "") + style_suffix),
+        Span("▸" if is_selected else " ", "selected" if is_selected else "axis"),
+        Span(f"{format_clock(group.first_us, lab_start_us)}{hundredths} ", f"axis{style_suffix}"),
+        Span(label_reporters(view, group).ljust(node_width), f"dim{style_suffix}"),
+        Span(f"{display_tag(group.kind):<8}", KIND_STYLES.get(group.kind, "") + style_suffix),
     )
     style = "selected" if is_selected else "dim" if group.kind in ("VOTE", "START") else ""
     indent = width_of(head)
@@ -94,8 +94,8 @@ def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: i
             clip(
                 (
                     *head,
-                    *clip(((text, style),), width - indent - len(group.repeat_suffix)),
-                    (group.repeat_suffix, "accent"),
+                    *clip((Span(text, style),), width - indent - len(group.repeat_suffix)),
+                    Span(group.repeat_suffix, "accent"),
                 ),
                 width,
             )
@@ -106,9 +106,9 @@ def _render_event(view: ClusterView, group: LineGroup, width: int, node_width: i
     if indent + len(text) + len(names) + len(group.repeat_suffix) <= width:  # the names never take an extra row
         text += names
     first, *rest = _wrap_text(text, group.repeat_suffix, indent, hanging_indent, width)
-    rows: list[Row] = [(*head, (first, style)), *(((" " * hanging_indent, ""), (text, style)) for text in rest)]
+    rows: list[Row] = [(*head, Span(first, style)), *((Span(" " * hanging_indent), Span(text, style)) for text in rest)]
     if group.repeat_suffix:
-        rows[-1] = (*rows[-1], (group.repeat_suffix, "accent"))
+        rows[-1] = (*rows[-1], Span(group.repeat_suffix, "accent"))
     return [clip(row, width) for row in rows]
 
 

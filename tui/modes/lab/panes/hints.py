@@ -12,7 +12,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.key_commands import command_of_key, find_unusable_actions, restart_targets
 from tui.modes.lab.keys import ACTIONS
 from tui.shell.action import Action
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import join_names
 from tui.widgets.narration import fits_narration, wrap_narration
 
@@ -68,9 +68,7 @@ def build_hints(steps: Sequence[Step], view: ClusterView, ui: UiState) -> list[H
     ]
 
 
-def wrap_with_hints(
-    sentence: tuple[str, str], hints: Sequence[Hint], ui: UiState, width: int, height: int
-) -> list[Row]:
+def wrap_with_hints(sentence: Span, hints: Sequence[Hint], ui: UiState, width: int, height: int) -> list[Row]:
     """Wrap a text, which is given with its style, and the leading hints that fit after it."""
     text, style = sentence
     for kept in range(len(hints), 0, -1):

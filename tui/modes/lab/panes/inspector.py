@@ -48,11 +48,11 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     state = ui.mode_state(LabState)
     node = view.nodes.get(state.selected_node)
     if node is None:
-        return fit([[(f"Unknown node {state.selected_node}.", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[Span(f"Unknown node {state.selected_node}.", "dim")]], width, height, ascii=ui.ascii)
     head = [_render_heading(view, ui, node)]
     if width >= TWO_COLUMNS_WIDTH_MIN:
         half = (width - COLUMN_GAP) // 2
-        left = [*_render_detail_rows(view, node, half), ((" ", ""),), *_render_fault_rows(view, node, half)]
+        left = [*_render_detail_rows(view, node, half), (Span(" "),), *_render_fault_rows(view, node, half)]
         right = _render_peer_rows(view, ui, node)
         if len(right) <= len(left):  # the events can use the full width
             lines = [*_join_columns(left, right, half), *_render_event_rows(view, node, width)]
@@ -69,7 +69,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     start = min(max(0, ui.scroll), max(0, len(lines) - free_rows))
     shown = lines[start : start + free_rows]
     if start + free_rows < len(lines) and shown:
-        shown[-1] = ((f"… {len(lines) - start - free_rows + 1} more lines: ", "warn"), ("pgdn", "key"))
+        shown[-1] = (Span(f"… {len(lines) - start - free_rows + 1} more lines: ", "warn"), Span("pgdn", "key"))
     return fit([*head, *shown], width, height, ascii=ui.ascii)
 
 
@@ -78,7 +78,7 @@ def _join_columns(left: list[Row], right: list[Row], left_width: int) -> list[Ro
     for index in range(max(len(left), len(right))):
         row = clip(left[index], left_width) if index < len(left) else ()
         lines.append(
-            (*row, (" " * (left_width - width_of(row) + COLUMN_GAP), ""), *(right[index] if index < len(right) else ()))
+            (*row, Span(" " * (left_width - width_of(row) + COLUMN_GAP)), *(right[index] if index < len(right) else ()))
         )
     return lines
 
@@ -86,11 +86,14 @@ def _join_columns(left: list[Row], right: list[Row], left_width: int) -> list[Ro
 def _render_heading(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
     state = display_states(view)[node.node]
     letter = side_letter(node.side)
-    spans: list[Span] = [(f"{node_glyph(state, ui.ascii)} {node.node} ", state), (state_name(node, state), state)]
+    spans: list[Span] = [
+        Span(f"{node_glyph(state, ui.ascii)} {node.node} ", state),
+        Span(state_name(node, state), state),
+    ]
     if is_partitioned(view):
-        spans.append((f"  side {letter}", f"side.{letter.lower()}"))
+        spans.append(Span(f"  side {letter}", f"side.{letter.lower()}"))
     if node.node not in voters_of(view):
-        spans.append(("  non-voting member", "dim"))
+        spans.append(Span("  non-voting member", "dim"))
     return spans
 
 
@@ -155,21 +158,21 @@ def _render_process_rows(view: ClusterView, node: NodeView, width: int) -> list[
 def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> Span:
     """Describe the role that the node reports and whether it is stale."""
     if state.role == "observer":
-        return "observer (gossip only)", ""
+        return Span("observer (gossip only)")
     leader = current_leader(view)
     vote = f"voted for {'itself' if state.vote == node.node else state.vote}" if state.vote else "has not voted"
     if state.role == "leader":
         if leader is None:
-            return f"leader in term {state.term}. Stale: a majority is in a later term", "bad"
+            return Span(f"leader in term {state.term}. Stale: a majority is in a later term", "bad")
         if leader.term > state.term:
-            return f"leader in term {state.term}. Stale: {leader.node} is the leader in term {leader.term}", "bad"
+            return Span(f"leader in term {state.term}. Stale: {leader.node} is the leader in term {leader.term}", "bad")
         quorum_note = "" if has_quorum_contact(view, state) else ". Cannot reach a quorum or commit"
-        return f"leader in term {state.term}, {vote}{quorum_note}", "bad" if quorum_note else "good"
+        return Span(f"leader in term {state.term}, {vote}{quorum_note}", "bad" if quorum_note else "good")
     follows = f"follows {state.leader}" if state.leader else "no known leader"
     behind = leader is not None and leader.term > state.term
     stale_note = f". Stale: {leader.node} is the leader in term {leader.term}" if behind and leader is not None else ""
     role = "pre-candidate" if state.role == "precandidate" else state.role
-    return (
+    return Span(
         f"{role} in term {state.term}, {follows}, {vote}{stale_note}",
         "warn" if stale_note or not state.leader else "",
     )
@@ -183,39 +186,39 @@ def _describe_log(view: ClusterView, state: NodeState) -> Span:
     if standing is not None and standing.fate is Fate.OVERWRITTEN:
         overwritten_from = standing.diverges_at
         lost = state.last_index - overwritten_from + 1
-        return (
+        return Span(
             f"{text}; {count(lost, 'entry', 'entries')} from index {overwritten_from} will be overwritten",
             "bad",
         )
     uncommitted_note = f"; {count(uncommitted, 'entry', 'entries')} not committed" if uncommitted else ""
-    return text + uncommitted_note, ""
+    return Span(text + uncommitted_note)
 
 
 def _describe_timer(view: ClusterView, node: NodeView, state: NodeState) -> Span:
     if node.process != "up":
-        return "stopped: the process is not running", "dim"
+        return Span("stopped: the process is not running", "dim")
     if state.role == "leader":
         if state.quorum_age_us < 0:
-            return "no quorum contact yet", "warn"
+            return Span("no quorum contact yet", "warn")
         has_contact = has_quorum_contact(view, state)
         clock = mark_own_clock(view, node.node, state.at_us, state.quorum_age_us)
-        return f"last quorum contact {duration(state.quorum_age_us)} ago{clock}", "" if has_contact else "bad"
+        return Span(f"last quorum contact {duration(state.quorum_age_us)} ago{clock}", "" if has_contact else "bad")
     if state.election_in_us < 0:
-        return "no election timer", "dim"
-    return f"election timeout in {duration(state.election_in_us)}", ""
+        return Span("no election timer", "dim")
+    return Span(f"election timeout in {duration(state.election_in_us)}")
 
 
 def _describe_disk(view: ClusterView, state: NodeState) -> Span:
     cause = explain_disk_problem(view, state.node)
     busy = f"write pending for {duration(state.disk_busy_us)}" if state.disk_busy_us else "idle"
     median = f"{state.fsync_us} µs" if state.fsync_us < 10_000 else duration(state.fsync_us)
-    return f"{busy}, fsync {median} (median)" + (f" · {cause}" if cause else ""), "bad" if cause else ""
+    return Span(f"{busy}, fsync {median} (median)" + (f" · {cause}" if cause else ""), "bad" if cause else "")
 
 
 def _describe_clock(node: NodeView, state: NodeState) -> Span:
     skew = f"skew {'+' if state.skew_us > 0 else '−'}{duration(abs(state.skew_us))}" if state.skew_us else "no skew"
     stall = f", last stall {duration(node.last_pause_us)}" if node.last_pause_us else ""
-    return skew + stall, "warn" if state.skew_us else ""
+    return Span(skew + stall, "warn" if state.skew_us else "")
 
 
 def _describe_traffic(state: NodeState) -> str:
@@ -250,7 +253,7 @@ def _render_peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Ro
     inspected = node.node
     lines: list[Row] = [
         (
-            (
+            Span(
                 f"peer   {f'φ of {inspected}':>9}{f'φ by {inspected}':>9}  {'suspects in':>11}{'rtt':>8}{'dropped':>9}",
                 "axis",
             ),
@@ -258,17 +261,17 @@ def _render_peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Ro
     ]
     for name in sorted_by_number(other for other in view.nodes if other != node.node):
         peer_belief = _belief_about(view, name, inspected)
-        spans: list[Span] = [(f"{node_glyph(states[name], ui.ascii)} {name:<5}", states[name])]
+        spans: list[Span] = [Span(f"{node_glyph(states[name], ui.ascii)} {name:<5}", states[name])]
         spans += [_render_phi(peer_belief, 8), _render_phi(own_beliefs.get(name), 9)]
         own_belief = own_beliefs.get(name)
         left = own_belief.countdown_us if own_belief is not None and own_belief.alive else -1
         countdown = (
             "suspected" if own_belief is not None and not own_belief.alive else duration(left) if left >= 0 else "–"
         )
-        spans.append((f"{countdown:>13}", "bad" if countdown == "suspected" else "dim"))
-        spans.append((f"{_format_round_trip(rtt.get(name)):>8}", ""))
+        spans.append(Span(f"{countdown:>13}", "bad" if countdown == "suspected" else "dim"))
+        spans.append(Span(f"{_format_round_trip(rtt.get(name)):>8}"))
         lost = dropped.get(name, 0)
-        spans.append((f"{lost or '–':>9}", "warn" if lost else "dim"))
+        spans.append(Span(f"{lost or '–':>9}", "warn" if lost else "dim"))
         lines.append(tuple(spans))
     return lines
 
@@ -282,9 +285,11 @@ def _belief_about(view: ClusterView, observer: NodeId, subject: NodeId) -> PeerS
 
 def _render_phi(belief: PeerStatus | None, width: int) -> Span:
     if belief is None or belief.phi_tenths < 0:
-        return "–".rjust(width), "faint"
+        return Span("–".rjust(width), "faint")
     text = "≥99" if belief.phi_tenths >= 990 else f"{belief.phi_tenths / 10:.1f}"
-    return text.rjust(width), "dim" if belief.alive and belief.phi_tenths < 30 else "warn" if belief.alive else "bad"
+    return Span(
+        text.rjust(width), "dim" if belief.alive and belief.phi_tenths < 30 else "warn" if belief.alive else "bad"
+    )
 
 
 def _format_round_trip(round_trip_us: int | None) -> str:
@@ -301,7 +306,7 @@ def _mentions_node(line: LogLine, node: str) -> bool:
 def _render_event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the node's own events and those that name it, newest first. Similar events are grouped."""
     zero_us = view.lab.at_us if view.lab is not None else 0
-    lines: list[Row] = [(("events, newest first", "axis"),)]
+    lines: list[Row] = [(Span("events, newest first", "axis"),)]
     related = group_lines(line for line in view.log if line.node == node.node or _mentions_node(line, node.node))
     for line in reversed(related[-EVENTS_MAX:]):
         reporters = [name for name in line.nodes if name]
@@ -310,8 +315,8 @@ def _render_event_rows(view: ClusterView, node: NodeView, width: int) -> list[Ro
             if reporters not in ([], [node.node]) and not line.fault_id
             else ""
         )
-        kind = (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
+        kind = Span(f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
         time_text = f"{format_clock(line.first_us, zero_us)} "
         first, *rest = wrap_to_rows(prefix + line.text + line.repeat_suffix, width, "", prefix=time_text + kind[0])
-        lines += [((time_text, "dim"), kind, first[1]), *rest]
+        lines += [(Span(time_text, "dim"), kind, first[1]), *rest]
     return lines if len(lines) > 1 else []

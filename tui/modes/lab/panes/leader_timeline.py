@@ -23,7 +23,7 @@ WINDOW_MIN_US = 30 * SECOND_US
 WINDOW_MAX_US = 600 * SECOND_US
 # The timeline reaches back far enough to show this many leader terms.
 TERMS_SHOWN = 6
-FORGOTTEN_CELL: Span = ("?", "dim")  # a time whose records the view no longer holds
+FORGOTTEN_CELL: Span = Span("?", "dim")  # a time whose records the view no longer holds
 _MARGINS_WIDTH = len(" ▶ now ")
 
 
@@ -43,13 +43,13 @@ class LeaderlessPeriod(NamedTuple):
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the timeline, then its faults, a summary and the newest leader terms if they fit."""
     if view.lab is None:
-        return fit([[("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[Span("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
     gaps = find_leaderless_periods(view)
     lines: list[list[Span]] = [_render_timeline(view, width, ascii=ui.ascii)]
     if height >= 2:
         lines.append(_render_faults(view, width))
     if height >= 3:
-        lines.append([(" ", ""), *_render_summary(view, gaps)])
+        lines.append([Span(" "), *_render_summary(view, gaps)])
     available = height - len(lines)
     if available > 0:
         lines += [_render_term_row(view, leader_term, gaps) for leader_term in reversed(view.leader_terms[-available:])]
@@ -96,12 +96,12 @@ def _visible_duration_us(view: ClusterView) -> Micros:
 def _render_timeline(view: ClusterView, width: int, *, ascii: bool) -> list[Span]:
     span = _visible_duration_us(view)
     bar = draw_leaders(view, view.now_us - span, span, max(1, width - _MARGINS_WIDTH), ascii=ascii)
-    return [(" ", ""), *bar, (" end" if view.closed else "▶ now", "axis")]
+    return [Span(" "), *bar, Span(" end" if view.closed else "▶ now", "axis")]
 
 
 def draw_leaders(view: ClusterView, first: Micros, span: Micros, bar_width: int, *, ascii: bool) -> list[Span]:
     """Draw `span` from the time `first`: a bar for each leader term, labelled with its term and node, and the gaps."""
-    cell_spans: list[tuple[str, str]] = [(" ", "")] * bar_width
+    cell_spans: list[Span] = [Span(" ")] * bar_width
 
     def column(at_us: Micros) -> int:
         return min(bar_width, max(0, (at_us - first) * bar_width // span))
@@ -149,7 +149,7 @@ def _paint_term(
     style = term_style(leader_term.term)
     node = view.nodes.get(leader_term.node)
     for cell in range(start_column, end_column):
-        cell_spans[cell] = ("=" if ascii else "━", style)
+        cell_spans[cell] = Span("=" if ascii else "━", style)
     if not leader_term.ended_us and node is not None and not is_running(node):
         # The node still has the leader role, but its process is not running.
         share = max(
@@ -162,7 +162,7 @@ def _paint_term(
             ),
         )
         for cell in range(end_column - share, end_column):
-            cell_spans[cell] = ("-" if ascii else "╍", "paused")
+            cell_spans[cell] = Span("-" if ascii else "╍", "paused")
 
 
 def _paint_label(
@@ -170,23 +170,23 @@ def _paint_label(
 ) -> None:
     style = term_style(leader_term.term)
     name, term = view.name_of(leader_term.node), leader_term.term or "?"
-    free = [cell for cell in range(start_column, end_column) if cell_spans[cell][1] == style]
+    free = [cell for cell in range(start_column, end_column) if cell_spans[cell].style == style]
     label = next((each for each in (f"{name} term {term} ", f"{name} t{term} ", name) if len(each) < len(free)), "")
     for cell, letter in zip(free, label, strict=False):
-        cell_spans[cell] = (letter, style)
+        cell_spans[cell] = Span(letter, style)
 
 
 def _paint_gap(length_us: Micros, cell_spans: list[Span], start_column: int, end_column: int, *, ascii: bool) -> None:
     start_column = min(start_column, len(cell_spans) - 1)
     end_column = max(end_column, start_column + 1)
     for cell in range(start_column, end_column):
-        cell_spans[cell] = ("%" if ascii else "▒", "bad")
+        cell_spans[cell] = Span("%" if ascii else "▒", "bad")
     label = f" no leader for {duration(length_us)} "
     label = label if end_column - start_column >= len(label) + 2 else duration(length_us)
     if end_column - start_column >= len(label) + 2:
         left = start_column + (end_column - start_column - len(label)) // 2
         for offset, letter in enumerate(label):
-            cell_spans[left + offset] = (letter, "bad")
+            cell_spans[left + offset] = Span(letter, "bad")
 
 
 def _render_faults(view: ClusterView, width: int) -> list[Span]:
@@ -207,7 +207,7 @@ def _render_faults(view: ClusterView, width: int) -> list[Span]:
     if len(text) > width and before.endswith(" " * (len(verbs) + 2)):  # the newest words go left of their arrow
         text = f"{before[: -len(verbs) - 1]}{verbs} ↑"
     age = f" {duration(span)} ago "
-    return [(text, "warn")] if text[: len(age)].strip() else [(age, "axis"), (text[len(age) :], "warn")]
+    return [Span(text, "warn")] if text[: len(age)].strip() else [Span(age, "axis"), Span(text[len(age) :], "warn")]
 
 
 def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Span]:
@@ -217,16 +217,16 @@ def _render_summary(view: ClusterView, gaps: list[LeaderlessPeriod]) -> list[Spa
     if view.leader_terms_total > len(view.leader_terms):
         leaders = f"Last {len(view.leader_terms)} of {count(view.leader_terms_total, 'leader term')}"
     if not view.leader_terms:
-        return [(f"No leader yet, {duration(sum(gap_lengths))} after start", "warn")]
+        return [Span(f"No leader yet, {duration(sum(gap_lengths))} after start", "warn")]
     if not gap_lengths:
-        return [(f"{leaders}, no leaderless periods", "good")]
+        return [Span(f"{leaders}, no leaderless periods", "good")]
     totals = (
         f"{leaders}, {count(len(gap_lengths), 'gap')}: {duration(sum(gap_lengths))} without a leader, "
         f"longest {duration(max(gap_lengths))}"
     )
     if gaps[-1].ended_us == 0:
-        return [(f"No leader for {duration(gap_lengths[-1])}", "bad"), (f" · {totals}", "dim")]
-    return [(totals, "dim")]
+        return [Span(f"No leader for {duration(gap_lengths[-1])}", "bad"), Span(f" · {totals}", "dim")]
+    return [Span(totals, "dim")]
 
 
 def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[LeaderlessPeriod]) -> list[Span]:
@@ -234,22 +234,24 @@ def _render_term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Lead
     preceding_gap = next((gap for gap in gaps if (gap.next_term, gap.ended_us) == elected), None)
     lasted = duration(_measure_us(view, leader_term))
     spans: list[Span] = [
-        (f" term {leader_term.term or '?':<4}", term_style(leader_term.term)),
-        (f" {view.name_of(leader_term.node):<3} ", "title"),
-        (f" was leader for {lasted}" if leader_term.ended_us else f" leader for {lasted}", ""),
+        Span(f" term {leader_term.term or '?':<4}", term_style(leader_term.term)),
+        Span(f" {view.name_of(leader_term.node):<3} ", "title"),
+        Span(f" was leader for {lasted}" if leader_term.ended_us else f" leader for {lasted}"),
     ]
     node = view.nodes.get(leader_term.node)
     if not leader_term.ended_us and node is not None and not is_running(node):
-        spans.append((f", {node.process} for {duration(lab_age_us(view, node.since_us))}", "paused"))
+        spans.append(Span(f", {node.process} for {duration(lab_age_us(view, node.since_us))}", "paused"))
     if not leader_term.ended_us and not view.has_user_nodes and node and node.state and current_leader(view) is None:
-        spans.append((", now stale", "stale"))  # a majority is in a later term, which has no leader yet
+        spans.append(Span(", now stale", "stale"))  # a majority is in a later term, which has no leader yet
     if preceding_gap is not None:
         gap_length = duration(_measure_us(view, preceding_gap))
         first = preceding_gap.began_us == (view.lab.at_us if view.lab else 0)
         text, style = (
-            (f"first election took {gap_length}", "dim") if first else (f"after {gap_length} without a leader", "warn")
+            Span(f"first election took {gap_length}", "dim")
+            if first
+            else Span(f"after {gap_length} without a leader", "warn")
         )
-        spans.append((f" · {text}", style))
+        spans.append(Span(f" · {text}", style))
     elif highest_term(view) < leader_term.term and not view.has_user_nodes:
-        spans.append((" · no node reports this term yet", "dim"))
+        spans.append(Span(" · no node reports this term yet", "dim"))
     return spans

@@ -42,15 +42,14 @@ from tui.modes.lab.panes import hints
 from tui.modes.lab.panes.detector.advice import advise
 from tui.modes.lab.panes.hints import Hint, wrap_with_hints
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, join_names
 from tui.widgets.narration import wrap_narration
 
 # (text, style)
-Sentence = tuple[str, str]
 # A rule describes one situation, and returns None if the cluster is not in it.
-Rule = Callable[[ClusterView], Sentence | None]
+Rule = Callable[[ClusterView], Span | None]
 
 DISK_STALLED_US = 300_000  # a disk write that is pending for longer counts as stalled
 CATCHING_UP_LAG_MIN = 10  # the smallest follower lag that is reported as catching up
@@ -89,7 +88,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def render_sentence(
-    sentence: Sentence, next_steps: Sequence[Hint], view: ClusterView, ui: UiState, width: int, height: int
+    sentence: Span, next_steps: Sequence[Hint], view: ClusterView, ui: UiState, width: int, height: int
 ) -> list[Row]:
     """Lay out a sentence and its hints.
 
@@ -99,7 +98,7 @@ def render_sentence(
     rows = wrap_with_hints(sentence, next_steps, ui, width, height)
     if ui.presenting and is_workload_stopped(view) and sentence != _narrate_clients_stopped(view):
         start = hints.build_hints((hints.START_WORKLOAD,), view, ui)
-        rows = [*rows[: height - 1], *wrap_with_hints(("Clients stopped.", "warn"), start, ui, width, 1)]
+        rows = [*rows[: height - 1], *wrap_with_hints(Span("Clients stopped.", "warn"), start, ui, width, 1)]
     if ui.presenting and (recent := describe_recent_leader_change(view)):
         forms = [
             wrap_narration(f"Just now: {text}.", "accent", ui, width, height)
@@ -109,7 +108,7 @@ def render_sentence(
     return fit(rows, width, height)
 
 
-def current_sentence(view: ClusterView) -> Sentence:
+def current_sentence(view: ClusterView) -> Span:
     """Return the text and style of the first matching rule."""
     return _first_matching_rule(view)[1]
 
@@ -151,7 +150,7 @@ def sentence_for_screen_reader(view: ClusterView, announced_fault_ids: Container
 
 
 @memoize_last
-def _first_matching_rule(view: ClusterView) -> tuple[Rule, Sentence]:
+def _first_matching_rule(view: ClusterView) -> tuple[Rule, Span]:
     for rule in RULES:
         result = rule(view)
         if result is not None:
@@ -162,7 +161,7 @@ def _first_matching_rule(view: ClusterView) -> tuple[Rule, Sentence]:
 # ---- rules, the most important first ---------------------------------------------------------------------------------
 
 
-def _narrate_violation(view: ClusterView) -> Sentence | None:
+def _narrate_violation(view: ClusterView) -> Span | None:
     """Report a violated check. If there are several, the check for lost writes takes priority."""
     violated = sorted(
         (check for check in view.checks.values() if check.state == "violated"),
@@ -173,23 +172,23 @@ def _narrate_violation(view: ClusterView) -> Sentence | None:
     headline = VIOLATION_HEADLINES.get(
         violated[0].check_name, f"Invariant violated ({display_check(violated[0].check_name)})"
     )
-    return f"{headline}: {describe_check(violated[0])}", "bad"
+    return Span(f"{headline}: {describe_check(violated[0])}", "bad")
 
 
-def _narrate_lab_ended(view: ClusterView) -> Sentence | None:
-    return (f"The lab has stopped: {view.closed}.", "dim") if view.closed else None
+def _narrate_lab_ended(view: ClusterView) -> Span | None:
+    return Span(f"The lab has stopped: {view.closed}.", "dim") if view.closed else None
 
 
-def _narrate_lab_frozen(view: ClusterView) -> Sentence | None:
-    return (f"The lab is frozen. {_describe_leader(view)}", "warn") if view.frozen else None
+def _narrate_lab_frozen(view: ClusterView) -> Span | None:
+    return Span(f"The lab is frozen. {_describe_leader(view)}", "warn") if view.frozen else None
 
 
-def _narrate_starting(view: ClusterView) -> Sentence | None:
+def _narrate_starting(view: ClusterView) -> Span | None:
     has_started = view.lab is not None and any(node.state for node in view.nodes.values())
-    return None if has_started else ("The nodes are starting.", "dim")
+    return None if has_started else Span("The nodes are starting.", "dim")
 
 
-def narrate_overload(view: ClusterView) -> Sentence | None:
+def narrate_overload(view: ClusterView) -> Span | None:
     """Report an overloaded machine if the cluster misbehaves although there is no fault."""
     delay_us = overload.overload_delay_us(view)
     if view.lab is None or not delay_us or overload.is_disturbed(view):
@@ -199,7 +198,7 @@ def narrate_overload(view: ClusterView) -> Sentence | None:
     # A slower profile prevents elections, but writes still wait for a CPU.
     profile = SLOWER_PROFILE.get(view.lab.profile) if _has_lost_leader(view) else None
     remedy = f"--profile {profile}" if profile else "fewer nodes"
-    return (
+    return Span(
         f"This machine is overloaded: CPU waits of {duration(delay_us)} cause {effect}. "
         f"Stop other programs, or use {remedy}.",
         "warn",
@@ -223,28 +222,30 @@ def _describe_overload_effect(view: ClusterView) -> str:
     return ""
 
 
-def _narrate_too_few_voters(view: ClusterView) -> Sentence | None:
+def _narrate_too_few_voters(view: ClusterView) -> Span | None:
     running = count_voters(view, running_voters(view))
     if running.is_majority:
         return None
     missing = running.needed - running.found
     more = "1 more voter recovers" if missing == 1 else f"{missing} more voters recover"
-    return f"Quorum lost: {running} voters running, {running.needed} needed. Writes cannot commit until {more}.", "bad"
+    return Span(
+        f"Quorum lost: {running} voters running, {running.needed} needed. Writes cannot commit until {more}.", "bad"
+    )
 
 
-def _narrate_no_connected_majority(view: ClusterView) -> Sentence | None:
+def _narrate_no_connected_majority(view: ClusterView) -> Span | None:
     quorum = cluster_status(view)
     if quorum.status != NO_QUORUM:
         return None
     outcome = f"Leader {quorum.leader} cannot commit, and no other" if quorum.leader else "No leader"
-    return (
+    return Span(
         f"Quorum lost: the largest connected group has {quorum.voters} voters, {quorum.voters.needed} needed. "
         f"{outcome} can be elected.",
         "bad",
     )
 
 
-def _narrate_leader_cut_off(view: ClusterView) -> Sentence | None:
+def _narrate_leader_cut_off(view: ClusterView) -> Span | None:
     """Report a running leader that has lost its quorum, while a majority is connected."""
     leader = current_leader(view)
     if leader is None or not cluster_status(view).leader or has_quorum_contact(view, leader):
@@ -256,30 +257,30 @@ def _narrate_leader_cut_off(view: ClusterView) -> Sentence | None:
         if view.lab and "check_quorum" in view.lab.injected_bugs
         else "It steps down after one election timeout without a quorum."
     )
-    return f"Leader {leader.node} (term {leader.term}) {problem} and cannot commit. {outlook}", "warn"
+    return Span(f"Leader {leader.node} (term {leader.term}) {problem} and cannot commit. {outlook}", "warn")
 
 
-def _narrate_leaderless(view: ClusterView) -> Sentence | None:
+def _narrate_leaderless(view: ClusterView) -> Span | None:
     quorum = cluster_status(view)
     if quorum.status != NO_LEADER:
         return None
     if not quorum.voters.is_majority:
         reach = " and reach a candidate" if blocked_links(view) else ""
-        return (
+        return Span(
             f"No leader can be elected: {'only ' if quorum.voters.found else ''}{quorum.voters} voters can write "
             f"their vote to disk{reach}, {quorum.voters.needed} needed.",
             "bad",
         )
     if (paused := current_leader(view)) is not None:
-        return (
+        return Span(
             f"Leader {paused.node} (term {paused.term}) is paused. "
             "Without its heartbeats, the followers start an election.",
             "warn",
         )
-    return "No leader. The first voter whose election timeout expires starts an election.", "warn"
+    return Span("No leader. The first voter whose election timeout expires starts an election.", "warn")
 
 
-def _narrate_no_write_commits(view: ClusterView) -> Sentence | None:
+def _narrate_no_write_commits(view: ClusterView) -> Span | None:
     """Report a leader that has quorum contact but cannot persist writes."""
     quorum = cluster_status(view)
     if quorum.status != NO_WRITES:
@@ -290,10 +291,10 @@ def _narrate_no_write_commits(view: ClusterView) -> Sentence | None:
         text += f" {quorum.voters} voters can write to disk, {quorum.voters.needed} needed."
     if leader.last_index > leader.commit:
         text += f" {count(leader.last_index - leader.commit, 'write')} pending, none lost."
-    return text, "bad"
+    return Span(text, "bad")
 
 
-def _narrate_stale_leader(view: ClusterView) -> Sentence | None:
+def _narrate_stale_leader(view: ClusterView) -> Span | None:
     """Report a leader that has not yet seen the newer term."""
     stale = [node for node, state in display_states(view).items() if state == "stale"]
     if not stale:
@@ -306,25 +307,27 @@ def _narrate_stale_leader(view: ClusterView) -> Sentence | None:
         if reachable.is_majority
         else f"It reaches {reachable} voters and needs {reachable.needed}"
     )
-    return (
+    return Span(
         f"{node.node} is a stale leader from term {node.state.term}. {cause}, so writes sent to it cannot commit.",
         "warn",
     )
 
 
-def _narrate_leader_disk_stalled(view: ClusterView) -> Sentence | None:
+def _narrate_leader_disk_stalled(view: ClusterView) -> Span | None:
     """Report a late write of the leader. Only a write that cannot complete is certain to make it step down."""
     leader = _require_leader(view).node
     if overload.disk_wait_us(view, leader) <= DISK_STALLED_US:
         return None
     if leader in faulty_disks(view):
-        return f"Leader {leader} has a stalled disk. Only its followers persist writes, and it will step down.", "warn"
+        return Span(
+            f"Leader {leader} has a stalled disk. Only its followers persist writes, and it will step down.", "warn"
+        )
     if overload.has_injected_disk_delay(view, leader):
         return None  # a sentence would come and go with each slow write, and a later rule names the fault
-    return f"This machine's disk is slow, and delays the writes of leader {leader}. No fault causes that.", "warn"
+    return Span(f"This machine's disk is slow, and delays the writes of leader {leader}. No fault causes that.", "warn")
 
 
-def _narrate_network_partitioned(view: ClusterView) -> Sentence | None:
+def _narrate_network_partitioned(view: ClusterView) -> Span | None:
     blocked = blocked_links(view)
     if not blocked:
         return None
@@ -336,19 +339,19 @@ def _narrate_network_partitioned(view: ClusterView) -> Sentence | None:
     tail = (
         f"{join_names(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
     )
-    return (
+    return Span(
         f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(reachable, 'voter')} "
         f"and can commit. {tail}",
         "warn",
     )
 
 
-def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_link_count: int) -> Sentence:
+def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_link_count: int) -> Span:
     blocked_text = f"messages are dropped on {count(len(set(map(frozenset, blocked_links(view)))), 'link')}"
     if blocked_link_count == 1:
         ((source, target),) = blocked_links(view)
         blocked_text = f"messages from {source} to {target} are dropped"
-    return (
+    return Span(
         f"Partial partition: {blocked_text}. "
         f"Leader {leader.node} (term {leader.term}) reaches {count_reachable_voters(view, leader.node)} voters "
         "and can commit.",
@@ -356,27 +359,27 @@ def _describe_partial_partition(view: ClusterView, leader: NodeState, blocked_li
     )
 
 
-def _narrate_nodes_paused(view: ClusterView) -> Sentence | None:
+def _narrate_nodes_paused(view: ClusterView) -> Span | None:
     paused = [name for name, node in view.nodes.items() if node.process == "paused"]
     if not paused:
         return None
     verb = "is" if len(paused) == 1 else "are"
-    return (
+    return Span(
         f"{join_names(paused)} {verb} paused, which peers cannot distinguish from a crash. "
         f"{_describe_fault_tolerance(view)}",
         "warn",
     )
 
 
-def _narrate_nodes_down(view: ClusterView) -> Sentence | None:
+def _narrate_nodes_down(view: ClusterView) -> Span | None:
     down = [name for name, node in view.nodes.items() if node.process == "down"]
     if not down:
         return None
     verb = "is" if len(down) == 1 else "are"
     if view.group is not None and view.group.is_committed and not {*down} & {*current_members(view)}:
         forget = f"The command 'forget {','.join(down)}' stops the gossip about {'it' if len(down) == 1 else 'them'}."
-        return f"{join_names(down)} {verb} down, and not in the Raft membership. {forget}", "warn"
-    return (
+        return Span(f"{join_names(down)} {verb} down, and not in the Raft membership. {forget}", "warn")
+    return Span(
         f"{join_names(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_describe_fault_tolerance(view)}",
         "warn",
     )
@@ -397,7 +400,7 @@ def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
     return f" ({exit.signal or 'not started'})"
 
 
-def _narrate_recently_tuned(view: ClusterView) -> Sentence | None:
+def _narrate_recently_tuned(view: ClusterView) -> Span | None:
     """Report a change of the gossip or failure detector settings, and its effect, for a few seconds."""
     if len(view.tunings) < 2 or view.now_us - view.tunings[-1].since_us >= TUNING_SHOWN_FOR_US:
         return None
@@ -410,7 +413,7 @@ def _narrate_recently_tuned(view: ClusterView) -> Sentence | None:
         return None
     action = "Tuned" if view.tunings[-1].cause == "tune" else "Tuning reverted"
     effect = f" {_describe_tuning_effect(fields[0], before, after)}" if len(fields) == 1 else ""
-    return f"{action}: {before.describe_change(after)}.{effect}", "accent"
+    return Span(f"{action}: {before.describe_change(after)}.{effect}", "accent")
 
 
 def _describe_tuning_effect(field: str, before: Tuning, after: Tuning) -> str:
@@ -422,7 +425,7 @@ def _describe_tuning_effect(field: str, before: Tuning, after: Tuning) -> str:
     return if_raised if float(after.value(field)) > float(before.value(field)) else if_lowered
 
 
-def _narrate_pause_advice(view: ClusterView) -> Sentence | None:
+def _narrate_pause_advice(view: ClusterView) -> Span | None:
     """Name the setting that would have tolerated a recent pause, until the next fault."""
     advice = advise(view)
     if advice is None or lab_us(view, view.now_us) - lab_us(view, advice.pause.ended_us) >= ADVICE_SHOWN_FOR_US:
@@ -430,13 +433,13 @@ def _narrate_pause_advice(view: ClusterView) -> Sentence | None:
     faults = [active.fault for active in view.faults.values()] + [past.fault for past in view.past_faults]
     if any(fault.at_us > advice.pause.ended_us for fault in faults):
         return None
-    return advice.describe(), "accent"
+    return Span(advice.describe(), "accent")
 
 
-def _narrate_active_fault(view: ClusterView) -> Sentence | None:
+def _narrate_active_fault(view: ClusterView) -> Span | None:
     if not view.faults:
         return None
-    return (
+    return Span(
         f"Active fault: {display_command(view.faults[max(view.faults)].fault.text)}. "
         f"{_describe_newest_fault_effect(view)}",
         "warn",
@@ -450,24 +453,24 @@ def _describe_newest_fault_effect(view: ClusterView) -> str:
     return f"{effect[:1].upper()}{effect[1:]}.{more}"
 
 
-def narrate_unstable_leadership(view: ClusterView) -> Sentence | None:
+def narrate_unstable_leadership(view: ClusterView) -> Span | None:
     elections = overload.count_recent_elections(view)
     if elections < CHURN_ELECTIONS_MIN:
         return None
-    return (
+    return Span(
         f"Leadership is unstable: {elections} elections without a fault in the last {overload.RECENT_US // SECOND} s. "
         f"{_describe_leader(view)}",
         "warn",
     )
 
 
-def _narrate_clients_stopped(view: ClusterView) -> Sentence | None:
+def _narrate_clients_stopped(view: ClusterView) -> Span | None:
     if not is_workload_stopped(view):
         return None
-    return f"Clients stopped: the cluster receives no requests. {_describe_leader(view)}", "warn"
+    return Span(f"Clients stopped: the cluster receives no requests. {_describe_leader(view)}", "warn")
 
 
-def _narrate_catching_up(view: ClusterView) -> Sentence | None:
+def _narrate_catching_up(view: ClusterView) -> Span | None:
     """Report a follower that still lags after all faults have ended."""
     leader = _require_leader(view)
     worst, lag = _find_slowest_voter(view)
@@ -475,7 +478,7 @@ def _narrate_catching_up(view: ClusterView) -> Sentence | None:
     commits_per_s = view.series[-1].commit_per_s if view.series else 0.0
     if lag < max(CATCHING_UP_LAG_MIN, commits_per_s):
         return None
-    return (
+    return Span(
         f"No active faults. {worst} is catching up: {lag:,} entries behind leader {leader.node} (term {leader.term}).",
         "good",
     )
@@ -492,13 +495,15 @@ def _find_slowest_voter(view: ClusterView) -> tuple[NodeId, int]:
     return max(lags, key=lambda lag: lag[1], default=("", 0))
 
 
-def _narrate_healthy(view: ClusterView) -> Sentence | None:
+def _narrate_healthy(view: ClusterView) -> Span | None:
     leader = _require_leader(view)
     if view.lab is not None and view.lab.injected_bugs:
         bugs = f"Injected bug{'s' if len(view.lab.injected_bugs) > 1 else ''}: {join_names(view.lab.injected_bugs)}"
-        return f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
+        return Span(
+            f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
+        )
     durable = f"Every acknowledged write is on at least {count(quorum_size(view), 'disk')}."
-    return f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good"
+    return Span(f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good")
 
 
 # The narration rules, most important first.

@@ -28,7 +28,7 @@ from tui.modes.lab.panes.detector.pair import NodePair, default_observer, most_n
 from tui.modes.lab.panes.hints import format_typed_hints
 from tui.modes.lab.panes.log_groups import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.panes.narrator import current_hints, current_sentence
-from tui.state import UiState
+from tui.state import Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states, state_name
 from tui.widgets.drawing.spans import count, duration, join_names
 
@@ -126,7 +126,7 @@ def describe_problems(view: ClusterView) -> list[str]:
 
     Rejected votes are included only while there is no leader.
     """
-    rejections: list[why.StyledText] = []
+    rejections: list[Span] = []
     if current_leader(view) is not None:
         rejections = why.explain_vote_rejections(view)
     elif view.leader_terms:

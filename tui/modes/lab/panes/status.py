@@ -15,20 +15,20 @@ from tui.modes.lab.panes.fault_preview import target_nodes
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
 from tui.shell.painting.footer import LAST_COMMAND_LABEL
-from tui.state import Row, StatusText, UiState
+from tui.state import Row, Span, StatusText, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 
 # Eight names such as n10. More would leave no room for the rest of the row at 80 columns.
 _NAMES_WIDTH_MAX = 31
 _GAP = "   "
 _GETTING_STARTED: Row = (
-    (f"{_GAP}New here? ", "accent"),
-    ("p", "key"),
-    (" then ", "text"),
-    ("enter", "key"),
-    (" partitions the network. ", "text"),
+    Span(f"{_GAP}New here? ", "accent"),
+    Span("p", "key"),
+    Span(" then ", "text"),
+    Span("enter", "key"),
+    Span(" partitions the network. ", "text"),
 )
-_HELP_HINT: Row = (("?", "key"), (" shows the keys.", "text"))
+_HELP_HINT: Row = (Span("?", "key"), Span(" shows the keys.", "text"))
 
 
 def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
@@ -44,7 +44,7 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """
     row = render_target(view, ui)
     if ui.observer:
-        row = ((" observer (read-only)", "dim"),)
+        row = (Span(" observer (read-only)", "dim"),)
     elif not ui.armed:
         row += _choose_part(_GAP, ("disarmed (! to arm)", "disarmed"), "warn", width - width_of(row))
     if is_workload_stopped(view):
@@ -61,9 +61,9 @@ def render_target(view: ClusterView, ui: UiState) -> Row:
     if ui.observer:
         return ()
     names = abbreviate_names([view.name_of(node) for node in target_nodes(view, ui)])
-    row: Row = ((" target ", "dim"), (names or "–", "cursor" if names else "text"))
+    row: Row = (Span(" target ", "dim"), Span(names or "–", "cursor" if names else "text"))
     marked = ui.mode_state(LabState).marked_nodes
-    return (*row, (f" ({len(marked)} marked)", "dim")) if marked else row
+    return (*row, Span(f" ({len(marked)} marked)", "dim")) if marked else row
 
 
 def abbreviate_names(names: Sequence[str]) -> str:
@@ -115,5 +115,5 @@ def _list_wordings(view: ClusterView, status: StatusText) -> list[str]:
 
 def _choose_part(label: str, wordings: Sequence[str], style: str, width: int) -> Row:
     """Return the label with the first wording that fits in `width`, or nothing."""
-    parts = (((label, "dim"), (wording, style)) for wording in wordings)
+    parts = ((Span(label, "dim"), Span(wording, style)) for wording in wordings)
     return next((part for part in parts if width_of(part) <= width), ())

@@ -33,7 +33,7 @@ from cluster.telemetry.view import ClusterView
 from cluster.text.event_phrases import shorten_elections
 from cluster.text.phrases import pluralize
 from cluster.text.plaintext import mask_controls
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, fit, format_clock, width_of, wrap_to_rows
 
 TITLE = "EVENTS"
@@ -113,7 +113,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     key = (view.lab, tuple(view.faults), ui.filter, ui.ascii, width, height)
     if not cache or cache[0][0] != key:
         blocks = list(_filter_blocks(_build_blocks(view), ui.filter.lower().split()))
-        empty: Row = ((f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim"),)
+        empty: Row = (Span(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim"),)
         drawn = _lay_out(blocks, width, height) if blocks else [empty]
         cache[:] = [(key, fit(drawn, width, height, ascii=ui.ascii))]
     return cache[0][1]
@@ -135,10 +135,10 @@ def draw_entries(view: ClusterView, entries: Sequence[Entry], width: int, height
 
 def title_suffix(view: ClusterView, max_width: int) -> Row:
     """Return the hint for the pane's title, after a badge if the machine has stalled recently."""
-    hint: Row = ((f"  {HINT}", "dim"),)
+    hint: Row = (Span(f"  {HINT}", "dim"),)
     badge: Row = ()
     if view.story.stall_count and view.now_us - view.story.stalled_us < RECENT_US:
-        badge = ((f"  {count(view.story.stall_count, 'host stall')}", "warn"),)
+        badge = (Span(f"  {count(view.story.stall_count, 'host stall')}", "warn"),)
     return next((row for row in (badge + hint, badge, hint) if width_of(row) <= max_width), ())
 
 
@@ -333,7 +333,7 @@ def _join(blocks: Sequence[_Block], shown: dict[int, Sequence[Row]], *, has_gaps
         joined += shown[index]
         follows_action = blocks[index].is_action
         if omitted := following - index - 1 + sum(block.evicted_count for block in blocks[index:following]):
-            joined.append(((f"     … {count(omitted, 'event')} not shown", "dim"),))
+            joined.append((Span(f"     … {count(omitted, 'event')} not shown", "dim"),))
     return joined
 
 
@@ -365,14 +365,14 @@ def _mark_omitted(drawn: list[Row], block: _Block, shown_count: int, width: int)
     mark = f" ({omitted:,} more)"
     if width_of(last) + len(mark) > width:
         mark = _MORE
-    return [*earlier, (*clip(last, width - len(mark)), (mark, "dim"))]
+    return [*earlier, (*clip(last, width - len(mark)), Span(mark, "dim"))]
 
 
 def _draw_line(line: _Line, time: str, width: int) -> list[Row]:
     prefix = f"{time} {line.glyph}"
     text = _SPACE_BEFORE_NUMBER.sub("\N{NO-BREAK SPACE}", line.choose_text(width - len(prefix)))
     first, *others = wrap_to_rows(text, width, line.style, prefix)
-    return [((f"{time} ", "dim"), (line.glyph, line.style), first[1]), *others]
+    return [(Span(f"{time} ", "dim"), Span(line.glyph, line.style), first[1]), *others]
 
 
 def _draw_heading(block: _Block, width: int) -> list[Row]:
@@ -383,17 +383,17 @@ def _draw_heading(block: _Block, width: int) -> list[Row]:
 
 def _add_status(row: Row, block: _Block, width: int) -> Row:
     room = width - width_of(row)
-    return (*row, (_ACTIVE.rjust(room), "dim")) if block.is_active and room >= len(_ACTIVE) else row
+    return (*row, Span(_ACTIVE.rjust(room), "dim")) if block.is_active and room >= len(_ACTIVE) else row
 
 
 def _draw_in_one_row(block: _Block, width: int) -> Row:
     line = block.heading
     row: Row = (
-        (f" {line.time} ", "dim"),
-        (line.glyph + line.choose_text(width // 2 if block.lines else width - 8), line.style),
+        Span(f" {line.time} ", "dim"),
+        Span(line.glyph + line.choose_text(width // 2 if block.lines else width - 8), line.style),
     )
     if block.lines:
-        row = (*clip(row, width // 2 + 4), (" → ", "line"))
+        row = (*clip(row, width // 2 + 4), Span(" → ", "line"))
         text_width = width - len(_ACTIVE) if block.is_active else width
         row += _share_rows(block, text_width - width_of(row), 1)[0]
     return _add_status(row, block, width)
@@ -411,7 +411,7 @@ def _add_branches(items: Sequence[Sequence[Row]]) -> list[Row]:
     drawn: list[Row] = []
     for number, (first, *others) in enumerate(items, 1):
         branch, stem = ("  └ ", "    ") if number == len(items) else ("  ├ ", "  │ ")
-        drawn += [((branch, "line"), *first), *(((stem, "line"), *row) for row in others)]
+        drawn += [(Span(branch, "line"), *first), *((Span(stem, "line"), *row) for row in others)]
     return drawn
 
 
@@ -447,10 +447,10 @@ def _pack(lines: Sequence[_Line], width: int) -> list[Row]:
     for line in lines:
         text = line.choose_text(width - len(f"{line.time} {line.glyph}"))
         time = f"{line.time} " if line.time else ""
-        spans: Row = ((time, "dim"), (line.glyph + text, line.style))
-        following: Row = ((time.lstrip(), "dim"), spans[1])  # only a row's first delay is aligned
+        spans: Row = (Span(time, "dim"), Span(line.glyph + text, line.style))
+        following: Row = (Span(time.lstrip(), "dim"), spans[1])  # only a row's first delay is aligned
         if packed and width_of(packed[-1]) + 2 + width_of(following) <= width:
-            packed[-1] += (("  ", ""), *following)
+            packed[-1] += (Span("  "), *following)
         else:
             packed.append(spans)
     return packed

@@ -51,7 +51,7 @@ def render_answers(answers: Sequence[Label], ui: UiState, width: int, height: in
     for index, (answer, text) in enumerate(zip(answers, texts, strict=True)):
         padding = max(0, 2 + (spare + index) // len(answers))
         style = answer.style if answer.style.startswith("badge") else f"{answer.style}+bold+tinted"
-        spans += [(" ", ""), (" " * (padding // 2) + text + " " * (padding - padding // 2), style)]
+        spans += [Span(" "), Span(" " * (padding // 2) + text + " " * (padding - padding // 2), style)]
     return fit([spans[1:]], width, height, ascii=ui.ascii)
 
 

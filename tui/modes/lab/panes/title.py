@@ -21,7 +21,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     parts = sorted(_build_parts(view, ui), key=lambda part: part.priority)
     essential = [part for part in parts if part.priority <= ESSENTIAL_PRIORITY_MAX]
     separator = " │ "
-    left: list[Span] = [(" ", ""), ("╱╱ ", "accent")]
+    left: list[Span] = [Span(" "), Span("╱╱ ", "accent")]
     free_width = title_width(ui, width)
     # Reserve no space for a part that cannot fit even when every part is in its shortest form.
     while essential and _joined_width([part.variants[-1] for part in essential], "│") >= free_width:
@@ -33,7 +33,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     # The first part has no separator.
     shown = _fit_parts(parts, free_width - width_of(left) + len(separator), len(separator))
     for number, (_, spans) in enumerate(sorted(shown, key=lambda part: part[0])):
-        left += [(separator, "line"), *spans] if number else spans
+        left += [Span(separator, "line"), *spans] if number else spans
     return fit([with_tabs(left, ui, width)], width, height, ascii=ui.ascii)
 
 
@@ -80,29 +80,34 @@ def _build_parts(view: ClusterView, ui: UiState) -> list[TitlePart]:
     parts: list[TitlePart] = [
         TitlePart(0, 0, _render_mode(view, ui)),
         TitlePart(4, 4, _render_fault_count(view)),
-        TitlePart(6, -1, [[("faultline", "title")]]),
-        TitlePart(7, 5, [[(count(len(view.nodes), "node"), "dim")]]),
+        TitlePart(6, -1, [[Span("faultline", "title")]]),
+        TitlePart(7, 5, [[Span(count(len(view.nodes), "node"), "dim")]]),
     ]
     if lab is not None:
-        parts += [] if ui.presenting else [TitlePart(8, 1, [[(f"seed {lab.seed}", "dim")]])]
-        parts.append(TitlePart(9, 6, [[(lab.workload or lab.profile, "dim")]]))
+        parts += [] if ui.presenting else [TitlePart(8, 1, [[Span(f"seed {lab.seed}", "dim")]])]
+        parts.append(TitlePart(9, 6, [[Span(lab.workload or lab.profile, "dim")]]))
         if lab.injected_bugs:
             bug_count = count(len(lab.injected_bugs), "bug")
             parts.append(
                 TitlePart(
-                    2, 7, [[("injected bug: " + ", ".join(lab.injected_bugs), "badge.bad")], [(bug_count, "badge.bad")]]
+                    2,
+                    7,
+                    [
+                        [Span("injected bug: " + ", ".join(lab.injected_bugs), "badge.bad")],
+                        [Span(bug_count, "badge.bad")],
+                    ],
                 )
             )
     if view.plan.pace < 1:
-        parts.append(TitlePart(1, 1, [[(f"PACE {pace_text(view.plan.pace)}", "badge.warn")]]))
+        parts.append(TitlePart(1, 1, [[Span(f"PACE {pace_text(view.plan.pace)}", "badge.warn")]]))
     if ui.waiting:
-        parts.append(TitlePart(1, 1, [[*waiting_badge(ui), (" press 5", "dim")], waiting_badge(ui)]))
+        parts.append(TitlePart(1, 1, [[*waiting_badge(ui), Span(" press 5", "dim")], waiting_badge(ui)]))
     if ui.mode_state(LabState).recording:
-        parts.append(TitlePart(3, 2, [[("● REC" if not ui.ascii else "REC", "bad")], [("REC", "bad")]]))
+        parts.append(TitlePart(3, 2, [[Span("● REC" if not ui.ascii else "REC", "bad")], [Span("REC", "bad")]]))
     if ui.observer and ui.mode == "LIVE":
-        parts.append(TitlePart(2, 3, [[("OBSERVER", "dim")]]))
+        parts.append(TitlePart(2, 3, [[Span("OBSERVER", "dim")]]))
     elif ui.mode == "LIVE" and not ui.armed:
-        parts.append(TitlePart(2, 3, [[("disarmed", "warn")]]))
+        parts.append(TitlePart(2, 3, [[Span("disarmed", "warn")]]))
     return parts
 
 
@@ -116,8 +121,8 @@ def _render_fault_count(view: ClusterView) -> list[list[Span]]:
     elif tunings:
         wordings = [count(tunings, "tuning")]
     elif not faults:
-        return [[("no faults", "dim")]]
-    return [[(wording, "warn")] for wording in wordings]
+        return [[Span("no faults", "dim")]]
+    return [[Span(wording, "warn")] for wording in wordings]
 
 
 def _render_mode(view: ClusterView, ui: UiState) -> list[list[Span]]:
@@ -128,20 +133,20 @@ def _render_mode(view: ClusterView, ui: UiState) -> list[list[Span]]:
     if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
         playback = " paused" if ui.paused else f" {ui.speed:g}{'x' if ui.ascii else '×'}"
         lab_status = ", lab stopped" if view.closed else f", frozen {frozen_for}" if view.frozen else ""
-        variants: list[list[Span]] = [[("REPLAY", "badge"), (f"{detail}{playback}", "")] for detail in details]
-        return [[*variants[0], (lab_status, "warn")], *variants]
+        variants: list[list[Span]] = [[Span("REPLAY", "badge"), Span(f"{detail}{playback}")] for detail in details]
+        return [[*variants[0], Span(lab_status, "warn")], *variants]
     if view.closed:
-        badge = ("STOPPED", "badge.bad")
+        badge = Span("STOPPED", "badge.bad")
     elif ui.silent_s:
-        badge = ("NO DATA", "badge.bad")
+        badge = Span("NO DATA", "badge.bad")
     elif view.frozen:
-        badge = ("FROZEN", "badge.warn")
+        badge = Span("FROZEN", "badge.warn")
         details = [f" {frozen_for} at t+{clock}", f" {frozen_for}", ""]
     elif view.freeze_condition:
-        badge = (f"UNTIL {view.freeze_condition.rpartition(' ')[2].upper()}", "badge.warn")
+        badge = Span(f"UNTIL {view.freeze_condition.rpartition(' ')[2].upper()}", "badge.warn")
     else:
-        badge = ("LIVE", "badge")
-    return [[badge, (detail, "")] for detail in details]
+        badge = Span("LIVE", "badge")
+    return [[badge, Span(detail)] for detail in details]
 
 
 def _format_whole_seconds(span_us: Micros) -> str:

@@ -32,7 +32,7 @@ from tui.modes.lab.connectivity import faulty_links, highest_term, is_partitione
 from tui.modes.lab.panes.causes import explain_disk_problem, explain_follower_lag, explain_stopped_process
 from tui.modes.lab.panes.narrator import narrate_overload, narrate_unstable_leadership
 from tui.modes.lab.panes.node_logs import compare_node_logs
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows
 from tui.widgets.logs_picture.comparison import Fate
@@ -40,22 +40,21 @@ from tui.widgets.logs_picture.comparison import Fate
 # Older vote rejections are no longer relevant.
 REJECTION_AGE_MAX_US = 60_000_000
 REJECTIONS_MAX = 6
-StyledText = tuple[str, str]  # text, style
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return each question and its answers, wrapped to the width."""
     if not voters_of(view):
-        return fit([[("The cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[Span("The cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
     paragraphs: list[list[Row]] = []
     for question, *answers in explain_problems(view):
-        gap: list[Row] = [(("", ""),)] if paragraphs and height > 12 else []
+        gap: list[Row] = [(Span(""),)] if paragraphs and height > 12 else []
         paragraphs.append([*gap, *wrap_to_rows(question[0], width, question[1], lines_max=3 if answers else 5)])
         paragraphs += [wrap_to_rows(text, width, style, prefix="  ", lines_max=4) for text, style in answers]
     return fit(fit_paragraphs(paragraphs, height, "  … more"), width, height, ascii=ui.ascii)
 
 
-def explain_problems(view: ClusterView) -> list[list[StyledText]]:
+def explain_problems(view: ClusterView) -> list[list[Span]]:
     """Return a block (a question and its answers) per problem, or a healthy status, then the rejected votes."""
     problems = [
         block
@@ -68,13 +67,13 @@ def explain_problems(view: ClusterView) -> list[list[StyledText]]:
         if block
     ]
     if not problems and (status := cluster_status(view)).reason:  # no entry is pending yet
-        problems = [[(f"Leader {status.leader} cannot commit: {status.reason}.", "bad")]]
+        problems = [[Span(f"Leader {status.leader} cannot commit: {status.reason}.", "bad")]]
     rejections = explain_vote_rejections(view)
-    first = problems or [[(_describe_healthy(view, has_rejections=bool(rejections)), "good")]]
+    first = problems or [[Span(_describe_healthy(view, has_rejections=bool(rejections)), "good")]]
     return [*first, rejections] if rejections else first
 
 
-def explain_instability(view: ClusterView) -> list[StyledText]:
+def explain_instability(view: ClusterView) -> list[Span]:
     """Report an overloaded machine or unstable leadership, as the narrator does."""
     sentence = narrate_overload(view) or narrate_unstable_leadership(view)
     return [sentence] if sentence else []
@@ -97,41 +96,36 @@ def _describe_healthy(view: ClusterView, *, has_rejections: bool) -> str:
 # ---- why is there no leader ---------------------------------------------------------------------------------------
 
 
-def explain_missing_leader(view: ClusterView) -> list[StyledText]:
+def explain_missing_leader(view: ClusterView) -> list[Span]:
     """Explain why there is no working leader, or return [] if the leader has quorum contact."""
     leader = current_leader(view)
     blocked = blocked_links(view)
     if leader is not None and has_quorum_contact(view, leader):
         return []
-    lines: list[StyledText] = [(_leadership_question(view, leader), "bad")]
-    lines += [(text, "") for text in _describe_unavailable_voters(view)]
+    lines: list[Span] = [Span(_leadership_question(view, leader), "bad")]
+    lines += [Span(text) for text in _describe_unavailable_voters(view)]
     group = largest_voter_group(view, blocked)
     connected = count_voters(view, group)
     quorum = connected.needed
     total = connected.total
     if not connected.is_majority:
-        lines.append((_describe_missing_quorum(view, group, quorum, total), "bad"))
+        lines.append(Span(_describe_missing_quorum(view, group, quorum, total), "bad"))
         return lines
     writable = [voter for voter in group if has_working_disk(view, voter)]
     if not count_voters(view, writable).is_majority:
         writable_text = (
             f"only {join_names(writable)} can write to disk" if writable else "no reachable voter can write to disk"
         )
-        lines.append((f"Votes must be persisted, but {writable_text}. A quorum is {quorum} of {total}.", "bad"))
+        lines.append(Span(f"Votes must be persisted, but {writable_text}. A quorum is {quorum} of {total}.", "bad"))
         return lines
     if (status := cluster_status(view)).status == NO_LEADER and not status.voters.is_majority:
-        lines.append((f"No voter with a working disk reaches {quorum} of {total} such voters.", "bad"))
+        lines.append(Span(f"No voter with a working disk reaches {quorum} of {total} such voters.", "bad"))
         return lines
     names = join_names(group)
     if leader is not None and leader.node not in group:
-        lines.append(
-            (
-                f"{names} form a quorum ({connected}) and will elect a leader after an election timeout.",
-                "",
-            )
-        )
+        lines.append(Span(f"{names} form a quorum ({connected}) and will elect a leader after an election timeout."))
     else:
-        lines.append((f"{names} can elect a leader: {connected} voters are connected, {quorum} needed.", ""))
+        lines.append(Span(f"{names} can elect a leader: {connected} voters are connected, {quorum} needed."))
     lines += _describe_candidates(view, group)
     return lines
 
@@ -192,21 +186,21 @@ def _describe_missing_quorum(view: ClusterView, voters: list[NodeId], quorum: in
     )
 
 
-def _describe_candidates(view: ClusterView, group: list[NodeId]) -> list[StyledText]:
+def _describe_candidates(view: ClusterView, group: list[NodeId]) -> list[Span]:
     """Describe the candidates and their votes, or the next election timeout."""
     states = [view.nodes[v].state for v in group]
     candidates = [s for s in states if s is not None and s.role in ("candidate", "precandidate")]
-    lines: list[StyledText] = []
+    lines: list[Span] = []
     for state in candidates:
         term = state.term + (state.role == "precandidate")
         activity = "is requesting pre-votes" if state.role == "precandidate" else "is a candidate"
         votes = _describe_votes(view, state.node, term, state.role == "precandidate")
-        lines.append((f"{state.node} {activity} for term {term}{votes}.", "candidate"))
+        lines.append(Span(f"{state.node} {activity} for term {term}{votes}.", "candidate"))
     waiting = [s for s in states if s is not None and s.role == "follower" and s.election_in_us >= 0]
     if not candidates and waiting:
         first = min(waiting, key=lambda s: s.election_in_us)
         timeout = duration(first.election_in_us)
-        lines.append((f"No candidate yet: {first.node}'s election timeout expires first, in {timeout}.", "dim"))
+        lines.append(Span(f"No candidate yet: {first.node}'s election timeout expires first, in {timeout}.", "dim"))
     return lines
 
 
@@ -223,26 +217,26 @@ def _describe_votes(view: ClusterView, candidate: NodeId, term: int, is_pre_vote
     return ": " + ", ".join(parts) + f" ({quorum_size(view)} needed, including its own)"
 
 
-def explain_stale_leaders(view: ClusterView) -> list[StyledText]:
+def explain_stale_leaders(view: ClusterView) -> list[Span]:
     """Describe running nodes that still act as leader although the cluster has moved to a later term."""
     stale = [node.state for name, node in view.nodes.items() if node.state and display_states(view)[name] == "stale"]
     if not stale:
         return []
     blocked = blocked_links(view)
     quorum = quorum_size(view)
-    lines: list[StyledText] = [("Which leaders are stale?", "stale")]
+    lines: list[Span] = [Span("Which leaders are stale?", "stale")]
     for state in stale:
         reached = len(reachable_voters(view, blocked, state.node))
         text = f"{state.node} (term {state.term}) reaches {count(reached, 'voter')} including itself and needs {quorum}"
         outlook = "It cannot commit." if reached < quorum else "It will see the newer term and step down."
-        lines.append((f"{text}. {outlook}", ""))
+        lines.append(Span(f"{text}. {outlook}"))
     return lines
 
 
 # ---- why is entry N not committed ---------------------------------------------------------------------------------
 
 
-def explain_blocked_commits(view: ClusterView) -> list[list[StyledText]]:
+def explain_blocked_commits(view: ClusterView) -> list[list[Span]]:
     """Return a block for each leader that cannot commit its next entry, showing which voters have the entry."""
     leaders = [
         node.state
@@ -256,7 +250,7 @@ def explain_blocked_commits(view: ClusterView) -> list[list[StyledText]]:
     ]
 
 
-def _explain_uncommitted_entry(view: ClusterView, leader: NodeState) -> list[StyledText]:
+def _explain_uncommitted_entry(view: ClusterView, leader: NodeState) -> list[Span]:
     entry = leader.commit + 1
     if leader.last_index < entry:
         return []
@@ -277,39 +271,37 @@ def _explain_uncommitted_entry(view: ClusterView, leader: NodeState) -> list[Sty
         return []  # the entry is in flight and will commit
     waiting = leader.last_index - leader.commit
     more = f" (and {count(waiting - 1, 'more', 'more')} after it)" if waiting > 1 else ""
-    lines: list[StyledText] = [
-        (f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")
-    ]
+    lines: list[Span] = [Span(f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")]
     holders_text = (
         f"only {join_names(holders)} {'has' if len(holders) == 1 else 'have'} it"
         if holders
         else "no voter has acknowledged it"
     )
-    lines.append((f"The entry must reach {quorum} of {len(voters_of(view))} voters; {holders_text}.", ""))
+    lines.append(Span(f"The entry must reach {quorum} of {len(voters_of(view))} voters; {holders_text}."))
     if own_disk:
-        lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
+        lines.append(Span(f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
     for cause, nodes in _group_by_cause(causes_by_node).items():
-        lines.append((f"{join_names(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
+        lines.append(Span(f"{join_names(nodes)}: {cause or 'sent, not yet acknowledged'}."))
     if not count_reachable_voters(view, leader.node).is_majority:
-        lines.append((_describe_entry_outlook(view, leader, blocked), "bad"))
+        lines.append(Span(_describe_entry_outlook(view, leader, blocked), "bad"))
     return lines
 
 
-def explain_lagging_followers(view: ClusterView) -> list[StyledText]:
+def explain_lagging_followers(view: ClusterView) -> list[Span]:
     """List the followers that a working leader cannot keep up to date, grouped by cause."""
     leader = current_leader(view)
     if leader is None or not has_quorum_contact(view, leader):
         return []
     links = faulty_links(view)
     causes = _group_by_cause([(peer.node, explain_follower_lag(view, links, leader, peer)) for peer in leader.progress])
-    lines = [(f"{join_names(nodes)}: {cause}.", "") for cause, nodes in causes.items() if cause]
+    lines = [Span(f"{join_names(nodes)}: {cause}.") for cause, nodes in causes.items() if cause]
     if not lines:
         return []
     lags = {peer.node: leader.last_index - peer.match_index for peer in leader.progress}
     behind = sum(1 for cause, nodes in causes.items() for node in nodes if cause and lags[node])
     commit_text = f"Leader {leader.node} (term {leader.term}) has committed up to entry {leader.commit}."
     question = "Which followers are lagging?" if behind else "Which followers may fall behind?"
-    return [(question, "warn"), *lines, (commit_text, "good")]
+    return [Span(question, "warn"), *lines, Span(commit_text, "good")]
 
 
 def _group_by_cause(causes_by_node: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
@@ -345,7 +337,7 @@ def _describe_entry_outlook(
 # ---- why was this vote rejected -----------------------------------------------------------------------------------
 
 
-def explain_vote_rejections(view: ClusterView) -> list[StyledText]:
+def explain_vote_rejections(view: ClusterView) -> list[Span]:
     """List the newest vote rejections, one line per candidate, term and reason."""
     grouped: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteReported]] = {}
     for vote in view.votes:
@@ -355,8 +347,8 @@ def explain_vote_rejections(view: ClusterView) -> list[StyledText]:
     if not grouped:
         return []
     newest = sorted(grouped.values(), key=lambda votes: -votes[-1].at_us)
-    lines: list[StyledText] = [("Why were votes rejected?", "title")]
-    return lines + [(_describe_rejection(view, votes), "") for votes in newest[:REJECTIONS_MAX]]
+    lines: list[Span] = [Span("Why were votes rejected?", "title")]
+    return lines + [Span(_describe_rejection(view, votes)) for votes in newest[:REJECTIONS_MAX]]
 
 
 def _describe_rejection(view: ClusterView, votes: list[VoteReported]) -> str:

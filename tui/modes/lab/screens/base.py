@@ -10,7 +10,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.status import render_target, status_rows
 from tui.shell.mode import View
 from tui.shell.screen import ModeScreen
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit
 from tui.widgets.narration import wrap_narration
 
@@ -32,7 +32,7 @@ class LabScreen(ModeScreen):
             return super().bar_rows(name, view, ui, width, height)
         if name == self.SUMMARY_BAR_ID:
             text = f"No data for {ui.silent_s} s: this screen is out of date"
-            return fit([[(text.center(width), "badge.warn")]], width, height)
+            return fit([[Span(text.center(width), "badge.warn")]], width, height)
         text = "The supervisor is stopped, overloaded or disconnected. Pending commands run only if it recovers."
         return fit(wrap_narration(text, "warn", ui, width, height), width, height, ascii=ui.ascii)
 
@@ -67,4 +67,4 @@ class OnePaneScreen(LabScreen):
         self.lay_out_now()
 
     def border_hint(self, pane: str, ui: UiState) -> Row:
-        return super().border_hint(pane, ui) if ui.zoom else (("tab ", "key"), (self.PICTURE_NAME, "dim"))
+        return super().border_hint(pane, ui) if ui.zoom else (Span("tab ", "key"), Span(self.PICTURE_NAME, "dim"))

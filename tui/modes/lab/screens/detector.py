@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.lab.screens.base import OnePaneScreen
 from tui.shell.painting.painter import Pane
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 
 
 class DetectorScreen(OnePaneScreen):
@@ -18,5 +18,5 @@ class DetectorScreen(OnePaneScreen):
 
     def border_hint(self, pane: str, ui: UiState) -> Row:
         if pane == "phichart" and not ui.zoom:
-            return (("tab ", "key"), ("limits and alarms", "dim"))
+            return (Span("tab ", "key"), Span("limits and alarms", "dim"))
         return super().border_hint(pane, ui)

@@ -12,19 +12,19 @@ from tui.modes.lab.panes.faults.chart import SPAN_CELLS
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import width_of
 
 _BOTH_PANES_HEIGHT = 30  # the timeline keeps about ten faults and all details
-_JOURNAL_HINT: Row = (("tab ", "key"), ("journal", "dim"))
+_JOURNAL_HINT: Row = (Span("tab ", "key"), Span("journal", "dim"))
 _LEGEND: Row = (
-    ("   ", ""),
+    Span("   "),
     SPAN_CELLS[Level.HEALTHY],
-    (" fault  ", "dim"),
+    Span(" fault  ", "dim"),
     SPAN_CELLS[Level.DEGRADED],
-    (" with errors or delays  ", "dim"),
+    Span(" with errors or delays  ", "dim"),
     SPAN_CELLS[Level.OUTAGE],
-    (" with outage", "dim"),
+    Span(" with outage", "dim"),
 )
 
 
@@ -72,4 +72,4 @@ class FaultsScreen(LabScreen):
             return super().border_hint(pane, ui)
         if pane != self.focused_pane(ui) or ui.presenting:
             return ()
-        return _JOURNAL_HINT if pane == "faultlist" else (("tab ", "key"), ("faults", "dim"))
+        return _JOURNAL_HINT if pane == "faultlist" else (Span("tab ", "key"), Span("faults", "dim"))

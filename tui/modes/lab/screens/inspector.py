@@ -7,7 +7,7 @@ from tui.modes.lab.panes.status import render_target
 from tui.modes.lab.state import LabState
 from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 
 
 class InspectorScreen(Overlay):
@@ -22,8 +22,8 @@ class InspectorScreen(Overlay):
         selection = ui.mode_state(LabState).selection
         style = "title" if selection.marked else "cursor"
         name = self._view.name_of(selection.node)
-        header: Row = (("INSPECTOR  ", "title"), (name, style), (f"   ← → other {self.ITEMS}", "dim"))
-        return (*header, ("  ", ""), *render_target(self._view, ui)) if selection.marked else header
+        header: Row = (Span("INSPECTOR  ", "title"), Span(name, style), Span(f"   ← → other {self.ITEMS}", "dim"))
+        return (*header, Span("  "), *render_target(self._view, ui)) if selection.marked else header
 
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, ClusterView)

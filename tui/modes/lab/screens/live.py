@@ -18,7 +18,7 @@ from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
 from tui.shell.screen import MULTI_PANE_SIZE
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.cluster_picture.layout import CARD_WIDTH_FULL
 
 PICTURE_PANE = Pane("topology", "CLUSTER")
@@ -83,12 +83,12 @@ class LiveScreen(LabScreen):
         if ui.zoom:
             return super().border_hint(pane, ui)
         if pane == "events":
-            return (("e ", "key"), ("story", "dim"))
+            return (Span("e ", "key"), Span("story", "dim"))
         if pane == self.focused_pane(ui):
-            return (("tab ", "key"), ("next  ", "dim"), ("esc ", "key"), ("cluster", "dim"))
+            return (Span("tab ", "key"), Span("next  ", "dim"), Span("esc ", "key"), Span("cluster", "dim"))
         # Beside the picture, the story's title leaves no room for a hint.
         hinted = self.CHECKS_PANE if self.CHECKS_PANE in self._regions else "story"
-        return (("tab ", "key"), ("tables", "dim")) if pane == hinted and "nodes" not in self._regions else ()
+        return (Span("tab ", "key"), Span("tables", "dim")) if pane == hinted and "nodes" not in self._regions else ()
 
     def focused_pane(self, ui: UiState) -> str:
         name = super().focused_pane(ui)

@@ -12,7 +12,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count
 
 LOGS_PANE = Pane("raft_logs", "RAFT LOGS")
@@ -70,11 +70,11 @@ class RaftScreen(LabScreen):
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         assert isinstance(view, ClusterView)
         others = len(view.nodes.keys() - current_members(view)) if pane == LOGS_PANE.name else 0
-        return ((f"  {count(others, 'node')} outside Raft not shown", "dim"),) if others else ()
+        return (Span(f"  {count(others, 'node')} outside Raft not shown", "dim"),) if others else ()
 
     def border_hint(self, pane: str, ui: UiState) -> Row:
         if ui.zoom:
             return super().border_hint(pane, ui)
         if pane != self.focused_pane(ui) or ui.presenting:
             return ()
-        return ("tab ", "key"), ("details" if pane == LOGS_PANE.name else "next pane", "dim")
+        return Span("tab ", "key"), Span("details" if pane == LOGS_PANE.name else "next pane", "dim")

@@ -11,11 +11,11 @@ from cluster.text.plaintext import mask_controls
 from tui.modes.own.panes.nodes import format_latency
 from tui.modes.own.state import ScrollState
 from tui.modes.own.view import describe_verdict
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, format_clock, format_number, wrap_to_rows
 
 _WRAPPED_ROWS_MAX = 12  # the most rows to which one check, witness line or note is wrapped
-_GLYPHS = {"violated": ("✗", "bad"), "ok": ("✓", "good")}
+_GLYPHS = {"violated": Span("✗", "bad"), "ok": Span("✓", "good")}
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -24,7 +24,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     first = max(0, min(ui.mode_state(ScrollState).checker_scroll, len(lines) - height))
     shown = lines[first : first + height]
     if (more := len(lines) - first - height) > 0 and height > 1:
-        shown[-1] = ((f" … {count(more + 1, 'more line')}", "dim"),)
+        shown[-1] = (Span(f" … {count(more + 1, 'more line')}", "dim"),)
     return fit(shown, width, height, ascii=ui.ascii)
 
 
@@ -37,14 +37,14 @@ def _check_rows(view: ClusterView, width: int) -> Iterator[Row]:
     verdict, _, verdict_style = describe_verdict(view)
     if verdict:
         manual = " (manual)" if view.traffic.interventions else ""
-        yield ((" verdict: ", "dim"), (f"{verdict}{manual}", f"{verdict_style}+bold"))
+        yield (Span(" verdict: ", "dim"), Span(f"{verdict}{manual}", f"{verdict_style}+bold"))
     unchecked = find_unchecked(view) if view.traffic.result else {}  # until the end, a case may still come
     pending = [name for name in list_pending_checks(view) if name not in unchecked]
     for name in pending:
         yield from wrap_to_rows(f"{name}: checked at the end", width, "text", " ? ")
     checks = (check for check in view.checks.values() if check.check_name not in (*unchecked, *pending))
     for check in sorted(checks, key=lambda check: check.state != "violated"):
-        glyph, style = _GLYPHS.get(check.state, ("?", "dim"))
+        glyph, style = _GLYPHS.get(check.state, Span("?", "dim"))
         text = display_check(check.check_name) + (f": {check.evidence}" if check.evidence else "")
         yield from wrap_to_rows(text, width, style, f" {glyph} ", style, _WRAPPED_ROWS_MAX)
         proof = next((each for each in view.traffic.state_violations if each.check_name == check.check_name), None)
@@ -61,7 +61,7 @@ def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:
     if result.vacuous_reason:
         yield from wrap_to_rows(f"vacuous: {result.vacuous_reason}", width, "warn", " ? ", "warn", _WRAPPED_ROWS_MAX)
     if result.witness:
-        yield ((" witness", "axis"),)
+        yield (Span(" witness", "axis"),)
     for line in result.witness:
         yield from wrap_to_rows(line, width, "text", " · ", lines_max=_WRAPPED_ROWS_MAX)
     if unchecked := describe_unchecked(find_unchecked(view)):

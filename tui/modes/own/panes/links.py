@@ -32,7 +32,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     faults = _faults_by_cell(view)
     if not counts.links and not (view.servers and faults):
         text = " no traffic through a proxy yet" if view.servers else " no messages yet"
-        return fit([((text, "dim"),)], width, height)
+        return fit([(Span(text, "dim"),)], width, height)
     others = {end for link in counts.links for end in (link.source, link.target)}.union(*faults) - view.nodes.keys()
     ends = [*sorted_by_number(view.nodes), *sorted(others)]
     name_width = max(len(view.name_of(end)) for end in ends) if view.servers else 8
@@ -78,29 +78,29 @@ def format_rate(per_s: float) -> str:
 def _describe_link(view: ClusterView, link: LinkTraffic | None, fault: LinkFault | None) -> Span:
     """Return a link's fault glyph, if any, and its rate. If messages are held, show their number instead."""
     if link is not None and link.held:
-        return f"‖{link.held}", "accent"
+        return Span(f"‖{link.held}", "accent")
     if view.servers:
         rate = format_bytes(link.bytes_per_s) if link is not None and link.bytes_per_s else ""
     else:
         rate = format_rate(link.sent_per_s) if link is not None and link.sent_per_s else ""
     if fault is not None and fault.cut:
-        return "╳" if view.servers else f"╳{rate}", "bad"
+        return Span("╳" if view.servers else f"╳{rate}", "bad")
     if link is not None and link.dropped_per_s and not view.servers:
-        return f"∴{rate}", "warn"
+        return Span(f"∴{rate}", "warn")
     if fault is not None:
-        return f"~{rate}", "warn"
-    return (rate, "text") if rate else ("·", "dim")
+        return Span(f"~{rate}", "warn")
+    return Span(rate, "text") if rate else Span("·", "dim")
 
 
 def _matrix_rows(view: ClusterView, endpoints: Sequence[str], name_width: int, column_width: int) -> list[Row]:
     links = {(link.source, link.target): link for link in view.traffic.counts.links}
     faults = _faults_by_cell(view)
     headings = "".join(shorten_name(view.name_of(end), column_width - 1).rjust(column_width) for end in endpoints)
-    lines: list[Row] = [((" " * (name_width + 1) + headings, "axis"),)]
+    lines: list[Row] = [(Span(" " * (name_width + 1) + headings, "axis"),)]
     for source in endpoints:
         row = [_describe_link(view, links.get((source, to)), faults.get((source, to))) for to in endpoints]
         label = f" {view.name_of(source):<{name_width}}"
-        lines.append(((label, "axis"), *((text.rjust(column_width), style) for text, style in row)))
+        lines.append((Span(label, "axis"), *(Span(text.rjust(column_width), style) for text, style in row)))
     return lines
 
 
@@ -111,7 +111,7 @@ def _byte_list_rows(view: ClusterView, label_width: int, height: int) -> list[Ro
     )
     shown = links[: max(1, height - 1)]
     title = f" {len(shown)} of {len(links)} links"
-    lines: list[Row] = [((f"{title:<{label_width}}{'bytes/s':>9}{'total':>8}", "axis"),)]
+    lines: list[Row] = [(Span(f"{title:<{label_width}}{'bytes/s':>9}{'total':>8}", "axis"),)]
     for link in shown:
         rate, style = _describe_link(view, link, faults.get((link.source, link.target)))
         source, target = (
@@ -119,9 +119,9 @@ def _byte_list_rows(view: ClusterView, label_width: int, height: int) -> list[Ro
         )
         lines.append(
             (
-                (f" {source} → {target}".ljust(label_width), "text"),
-                (rate.rjust(9), style),
-                (f"{format_bytes(link.sent_bytes):>8}", "dim"),
+                Span(f" {source} → {target}".ljust(label_width), "text"),
+                Span(rate.rjust(9), style),
+                Span(f"{format_bytes(link.sent_bytes):>8}", "dim"),
             )
         )
     return lines
@@ -132,15 +132,15 @@ def _message_list_rows(view: ClusterView, height: int) -> list[Row]:
     links = sorted(view.traffic.counts.links, key=lambda link: (-link.held, -link.dropped_per_s, -link.sent_per_s))
     shown = links[: height - 1]
     title = f" {len(shown)} of {len(links)} links"
-    lines: list[Row] = [((f"{title:<19}{'rate':>7}{'sent':>11}{'dropped':>10}", "axis"),)]
+    lines: list[Row] = [(Span(f"{title:<19}{'rate':>7}{'sent':>11}{'dropped':>10}", "axis"),)]
     for link in shown:
         rate, style = _describe_link(view, link, faults.get((link.source, link.target)))
         lines.append(
             (
-                (f" {link.source} → {link.target}".ljust(19), "text"),
-                (rate.rjust(7), style),
-                (f"{format_number(link.sent):>11}{format_number(link.dropped):>10}", "dim"),
-                (f"  fault #{link.fault}" if link.fault else "", "warn"),
+                Span(f" {link.source} → {link.target}".ljust(19), "text"),
+                Span(rate.rjust(7), style),
+                Span(f"{format_number(link.sent):>11}{format_number(link.dropped):>10}", "dim"),
+                Span(f"  fault #{link.fault}" if link.fault else "", "warn"),
             )
         )
     return lines
@@ -150,15 +150,18 @@ def _type_rows(types: Sequence[TypeTraffic], height: int) -> list[Row]:
     """Return a table of the message types, or one line with the current rates if there is little room."""
     if height < _TYPE_TABLE_LINES_MIN:
         rates = [f"{each.type or '(no type)'} {format_rate(each.sent_per_s)}" for each in types if each.sent_per_s]
-        return [((" " + " · ".join(rates), "dim"),)]
-    lines: list[Row] = [(), ((f" {'type':<{_TYPE_WIDTH}}{'rate':>6}{'sent':>11}{'dropped':>10}{'bytes':>13}", "axis"),)]
+        return [(Span(" " + " · ".join(rates), "dim"),)]
+    lines: list[Row] = [
+        (),
+        (Span(f" {'type':<{_TYPE_WIDTH}}{'rate':>6}{'sent':>11}{'dropped':>10}{'bytes':>13}", "axis"),),
+    ]
     for each in types:
         name = (each.type or "(no type)")[:_TYPE_WIDTH]
         lines.append(
             (
-                (f" {name:<{_TYPE_WIDTH}}{format_rate(each.sent_per_s):>6}{format_number(each.sent):>11}", "text"),
-                (f"{format_number(each.dropped):>10}", "warn" if each.dropped else "dim"),
-                (f"{format_number(each.sent_bytes):>13}", "dim"),
+                Span(f" {name:<{_TYPE_WIDTH}}{format_rate(each.sent_per_s):>6}{format_number(each.sent):>11}", "text"),
+                Span(f"{format_number(each.dropped):>10}", "warn" if each.dropped else "dim"),
+                Span(f"{format_number(each.sent_bytes):>13}", "dim"),
             )
         )
     return lines

@@ -16,7 +16,7 @@ from cluster.telemetry.event_types.servers import UNRESPONSIVE
 from cluster.telemetry.view import ClusterView
 from tui.modes.own.panes.nodes import UNREAD_WARNING_US
 from tui.modes.own.view import describe_verdict, find_leader, format_connect_command, names_in_state, node_noun
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, format_number, join_names
 from tui.widgets.narration import wrap_narration
 
@@ -38,7 +38,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not narration.suggestion or (narration.is_command and ui.observer):
         return fit(wrap_narration(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
     fact = wrap_narration(narration.text, narration.style, ui, width, height - 1)
-    return fit([*fact, ((f" {narration.suggestion}", "text"),)], width, height, ascii=ui.ascii)
+    return fit([*fact, (Span(f" {narration.suggestion}", "text"),)], width, height, ascii=ui.ascii)
 
 
 def narrate(view: ClusterView) -> Narration:

@@ -55,11 +55,11 @@ def format_latency(latency_us: Micros) -> str:
 
 
 def _format_counter(number: int, *, is_warning: bool = False) -> Span:
-    return str(number), "warn" if is_warning else "text" if number else "dim"
+    return Span(str(number), "warn" if is_warning else "text" if number else "dim")
 
 
 def _format_if_running(node: NodeView, value: object) -> Span:
-    return (str(value), "text") if value and node.pid and node.process != "down" else ("–", "dim")
+    return Span(str(value), "text") if value and node.pid and node.process != "down" else Span("–", "dim")
 
 
 _NODE_COLUMNS = (
@@ -84,7 +84,7 @@ _NODE_COLUMNS = (
     Column("received", 10, 8, lambda node, traffic: _format_counter(traffic.received)),
 )
 _SERVER_COLUMNS = (
-    Column("id", 4, 0, lambda node, traffic: (traffic.node, "dim")),
+    Column("id", 4, 0, lambda node, traffic: Span(traffic.node, "dim")),
     *(column for column in _NODE_COLUMNS if column.heading in ("pid", "cpu", "mem", "restarts", "pending")),
 )
 
@@ -112,7 +112,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     table = [
         _node_row(view, ui, nodes[index], name_width, state_width, columns, has_address=has_address) for index in shown
     ]
-    return fit([((heading, "axis"),), *table], width, height, ascii=ui.ascii)
+    return fit([(Span(heading, "axis"),), *table], width, height, ascii=ui.ascii)
 
 
 def _list_disk_columns(view: ClusterView) -> list[Column]:
@@ -120,7 +120,7 @@ def _list_disk_columns(view: ClusterView) -> list[Column]:
     modes = {fault.node: fault.disk for fault in view.plan.nodes}
 
     def format_mode(node: NodeView, traffic: NodeTraffic) -> Span:
-        return (modes[node.node], "warn") if node.node in modes else ("ok", "dim")
+        return Span(modes[node.node], "warn") if node.node in modes else Span("ok", "dim")
 
     return [Column("disk", 5, -1, format_mode)] if modes else []
 
@@ -130,9 +130,9 @@ def _list_state_columns(view: ClusterView) -> list[Column]:
     values = {node: _format_fields(state_of(view, node)) for node in view.nodes}
 
     def format_value(name: str, node: NodeView, traffic: NodeTraffic) -> Span:
-        return values[node.node].get(name, "–"), "text" if name in values[
-            node.node
-        ] and node.process != "down" else "dim"
+        return Span(
+            values[node.node].get(name, "–"), "text" if name in values[node.node] and node.process != "down" else "dim"
+        )
 
     columns = []
     for name in dict.fromkeys(name for fields in values.values() for name in fields):
@@ -184,16 +184,16 @@ def _node_row(
         name = f"…{name[-name_width:][1:]}"
     name_style = cursor.style_name("title")
     spans: list[Span] = [
-        ("▸" if cursor.has_pointer else " ", name_style),
-        (("+" if ui.ascii else "•") if cursor.is_marked else " ", name_style),
-        (name.ljust(name_width), name_style),
-        (f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
-        (f"{glyph} {describe_state(view, node_id)[:state_width]:<{state_width}}", state_style),
+        Span("▸" if cursor.has_pointer else " ", name_style),
+        Span(("+" if ui.ascii else "•") if cursor.is_marked else " ", name_style),
+        Span(name.ljust(name_width), name_style),
+        Span(f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
+        Span(f"{glyph} {describe_state(view, node_id)[:state_width]:<{state_width}}", state_style),
     ]
     if has_address and (server := find_server(view, node_id)) is not None:
-        spans.append(((server.faultable_address or "–").ljust(_ADDRESS_WIDTH), "accent"))
+        spans.append(Span((server.faultable_address or "–").ljust(_ADDRESS_WIDTH), "accent"))
     traffic = traffic_of(view, node_id)
     for column in columns:
         text, style = column.format_value(node, traffic)
-        spans.append((text.rjust(column.width), style))
+        spans.append(Span(text.rjust(column.width), style))
     return tuple(spans)

@@ -56,7 +56,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def title_suffix(view: ClusterView) -> Row:
     requests = view.traffic.requests
     kinds = f"  {count(len(requests.groups), 'kind')}, latest examples" if requests.groups else ""
-    return (kinds, "dim"), (f"  {format_number(requests.skipped)} not recorded" if requests.skipped else "", "warn")
+    return Span(kinds, "dim"), Span(
+        f"  {format_number(requests.skipped)} not recorded" if requests.skipped else "", "warn"
+    )
 
 
 def _rank(group: RequestGroup, drivers: set[NodeId]) -> tuple[int, ...]:
@@ -77,9 +79,12 @@ def _render_faults(view: ClusterView) -> Iterator[Row]:
         if request := strike.request:
             time = format_clock(strike.at_us, view.lab.at_us if view.lab else 0)
             subject = f"{view.name_of(request.source)} {_STRIKE_PHRASES.get(strike.verb, 'struck after')}"
-            yield (f" ✗ {time} {subject} ", "bad"), (mask_controls(request.text), "bad+bold")
+            yield Span(f" ✗ {time} {subject} ", "bad"), Span(mask_controls(request.text), "bad+bold")
     for text in view.traffic.interception.rules:
-        yield (" … waiting: ", "accent"), (mask_controls(name_servers(view, display_command(text))), "accent+bold")
+        yield (
+            Span(" … waiting: ", "accent"),
+            Span(mask_controls(name_servers(view, display_command(text))), "accent+bold"),
+        )
 
 
 def _format_route(view: ClusterView, group: RequestGroup) -> str:
@@ -97,26 +102,26 @@ def _render_groups(view: ClusterView, groups: list[RequestGroup], recent_us: Mic
         is_slow = not group.newest.ended_us and view.now_us - group.newest.sent_us >= _SLOW_US
         record = group.newest if is_slow else group.last_ended or group.newest
         cells = (
-            ((route, "dim"), route_width + 1),
-            ((record.text, "dim" if _is_idle(group, recent_us) else "text"), text_width),
+            (Span(route, "dim"), route_width + 1),
+            (Span(record.text, "dim" if _is_idle(group, recent_us) else "text"), text_width),
             (_describe_result(view, record), result_width),
         )
         row: list[Span] = []
         for (text, style), cell_width in cells:
-            cell = clip(((mask_controls(text), style),), cell_width)
-            row += [(" ", ""), *cell, (" " * (cell_width - width_of(cell)), "")]
+            cell = clip((Span(mask_controls(text), style),), cell_width)
+            row += [Span(" "), *cell, Span(" " * (cell_width - width_of(cell)))]
         yield (*row, *total)
 
 
 def _describe_result(view: ClusterView, record: RequestRecord) -> Span:
     if not record.ended_us:
-        return f"… {duration(view.now_us - record.sent_us)}", "warn"
+        return Span(f"… {duration(view.now_us - record.sent_us)}", "warn")
     if record.loss:
-        return "→ no response", "warn"
-    return f"→ {record.result}", "bad" if record.is_error else "good"
+        return Span("→ no response", "warn")
+    return Span(f"→ {record.result}", "bad" if record.is_error else "good")
 
 
 def _describe_totals(group: RequestGroup) -> Row:
     errors = f" {count(group.errors, 'error')}" if group.errors else ""
     losses = f" {format_number(group.losses)} lost" if group.losses else ""
-    return (f"×{format_number(group.count)}".rjust(6), "dim"), (errors, "bad"), (losses, "warn")
+    return Span(f"×{format_number(group.count)}".rjust(6), "dim"), Span(errors, "bad"), Span(losses, "warn")

@@ -53,31 +53,31 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.lab is None or value is None:
         is_broadcast = view.lab is not None and view.lab.workload == "broadcast"
         hint = " No value has been broadcast yet." if is_broadcast else " Needs the broadcast workload: -w broadcast"
-        return fit([[(hint, "text")]], width, height, ascii=ui.ascii)
+        return fit([[Span(hint, "text")]], width, height, ascii=ui.ascii)
     spread = view.traffic.spreads.by_value[value]
     origin, request = find_origin(spread)
     title: Line = [
-        (" value ", "dim"),
-        (str(value), "title"),
-        (f" from {origin} at {format_clock(request.at_us, view.lab.at_us)}  ", "dim"),
-        ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),
-        (" select  ", "dim"),
-        *([("esc", "key"), (" follow", "dim")] if value == ui.mode_state(SpreadState).value else []),
+        Span(" value ", "dim"),
+        Span(str(value), "title"),
+        Span(f" from {origin} at {format_clock(request.at_us, view.lab.at_us)}  ", "dim"),
+        Span("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),
+        Span(" select  ", "dim"),
+        *([Span("esc", "key"), Span(" follow", "dim")] if value == ui.mode_state(SpreadState).value else []),
     ]
     layout = lay_out_columns(view, sorted_by_side(view, view.nodes), max(4, width - _TIME_WIDTH - _MESSAGE_WIDTH))
     heading = render_column_headings(layout, _TIME_WIDTH)
-    heading[-1].append(("  first message with the value", "axis"))
+    heading[-1].append(Span("  first message with the value", "axis"))
     body: list[Line] = []
     for position, (node, receipt) in enumerate(spread.items()):
         delay = format_latency(lab_duration_us(view, request.at_us, receipt.at_us))
         cells = _render_cells(layout, list(spread)[: position + 1], ascii=ui.ascii)
         transfer = f"  {receipt.sender}→{node} m{receipt.message_id} {receipt.type}"
         time = f"{'≤' if receipt.may_be_late else '+'}{delay} "
-        body.append([(time.rjust(_TIME_WIDTH), "axis"), *cells, (mask_controls(transfer), "text")])
+        body.append([Span(time.rjust(_TIME_WIDTH), "axis"), *cells, Span(mask_controls(transfer), "text")])
     summary = [row for text, style in _summarize(view, spread) for row in wrap_to_rows(text, width, style, " ")]
     room = max(2, height - 1 - len(heading) - len(summary))
     if len(body) > room:
-        body = [[(f" … {len(body) - room + 1} earlier nodes", "dim")], *body[1 - room :]]
+        body = [[Span(f" … {len(body) - room + 1} earlier nodes", "dim")], *body[1 - room :]]
     return fit([title, *heading, *body, *summary], width, height, ascii=ui.ascii)
 
 
@@ -85,11 +85,11 @@ def _render_cells(layout: ColumnLayout, reached: list[NodeId], *, ascii: bool) -
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
-            cells.append((SIDE_SEPARATOR, "warn"))
+            cells.append(Span(SIDE_SEPARATOR, "warn"))
         for nodes in side:
             states = {_find_cell_state(reached, node) for node in nodes}
             shape, plain, style = next(look for state, look in CELL_GLYPHS.items() if state in states)
-            cells.append((align_in_column(plain if ascii else shape, layout.column_width), style))
+            cells.append(Span(align_in_column(plain if ascii else shape, layout.column_width), style))
     return merge_spans(cells)
 
 
@@ -99,14 +99,14 @@ def _find_cell_state(reached: list[NodeId], node: NodeId) -> str:
     return "origin" if node == reached[0] else "new" if node == reached[-1] else "knows"
 
 
-def _summarize(view: ClusterView, spread: Spread) -> Iterator[tuple[str, str]]:
+def _summarize(view: ClusterView, spread: Spread) -> Iterator[Span]:
     missing = [node for node in view.nodes if node not in spread]
     if not missing:
-        yield f"Reached all {len(spread)} nodes.", "good"
+        yield Span(f"Reached all {len(spread)} nodes.", "good")
     else:
-        yield f"No readable message has delivered it to {join_names(missing)}.", "warn"
+        yield Span(f"No readable message has delivered it to {join_names(missing)}.", "warn")
     is_unreadable = any(view.traffic.spreads.may_have_missed(spread, node) for node in missing)
     if is_unreadable or any(receipt.may_be_late for receipt in spread.values()):
-        yield "Some messages were truncated or not logged, and may have carried it.", "dim"
+        yield Span("Some messages were truncated or not logged, and may have carried it.", "dim")
     elif missing and len(spread) == 1:
-        yield "Values are recognized only as JSON numbers, in a list or in a field such as 'message'.", "dim"
+        yield Span("Values are recognized only as JSON numbers, in a list or in a field such as 'message'.", "dim")

@@ -8,7 +8,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.modes.own.state import ScrollState
 from tui.modes.own.view import find_server
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, format_clock
 
 _TIME_WIDTH = 9
@@ -26,7 +26,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
             if ui.filter
             else f"{view.name_of(ui.mode_state(LabState).selected_node)} {empty}"
         )
-        return fit([((f" {text}", "dim"),)], width, height)
+        return fit([(Span(f" {text}", "dim"),)], width, height)
     zero_us = view.lab.at_us if view.lab else 0
     shown = [row for line in lines[-height:] for row in line_rows(line, zero_us, width)]
     return fit(shown[-height:], width, height)
@@ -61,6 +61,6 @@ def line_rows(line: StderrLine, lab_start_us: Micros, width: int) -> list[Row]:
     cells = max(1, width - _TIME_WIDTH)
     time = f" {format_clock(line.at_us, lab_start_us)} "
     return [
-        ((" " * _TIME_WIDTH if start else time, "axis"), (text[start : start + cells], "text"))
+        (Span(" " * _TIME_WIDTH if start else time, "axis"), Span(text[start : start + cells], "text"))
         for start in range(0, max(1, len(text)), cells)
     ]

@@ -11,7 +11,7 @@ from tui.modes.own.request_debugger.panes import logs
 from tui.modes.own.request_debugger.state import RequestsState, shown_timeline
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, width_of
 
 _SELECTION_HEIGHT = 8  # with its border: a request, its result and its fate, and a heading with two log lines
@@ -54,18 +54,18 @@ class RequestDebuggerScreen(DebuggerScreen):
 
     def border_hint(self, pane: str, ui: UiState) -> Row:
         if self._shows_requests and pane != self.focused_pane(ui):
-            return (("enter ", "key"), ("more", "dim")) if pane == "message" else ()
+            return (Span("enter ", "key"), Span("more", "dim")) if pane == "message" else ()
         return super().border_hint(pane, ui)
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         assert isinstance(view, DebugView)
         if pane == "debugger_why" and self._shows_program_logs:
-            return (("  of all programs", "dim"),)
+            return (Span("  of all programs", "dim"),)
         if pane != "diagram" or self._compared_branches is not None:
             return super().title_suffix(pane, view, max_width)
         if self._shows_requests:
             return self._describe_scope(view.branch, max_width)
-        return (*super().title_suffix(pane, view, max_width), ("   p ", "key"), ("requests", "dim"))
+        return (*super().title_suffix(pane, view, max_width), Span("   p ", "key"), Span("requests", "dim"))
 
     def _describe_scope(self, branch: Branch, width: int) -> Row:
         assert branch.requests is not None, "requests are shown"
@@ -74,17 +74,17 @@ class RequestDebuggerScreen(DebuggerScreen):
             total += " that were recorded"
         subject = mask_controls(branch.followed_id) or "the story"
         if not branch.followed:
-            return ((f"  all {total}", "text"),)
+            return (Span(f"  all {total}", "text"),)
         if self._shows_all:
-            return ((f"  all {total}", "text"), ("   f ", "key"), (f"follow {subject}", "dim"))
+            return (Span(f"  all {total}", "text"), Span("   f ", "key"), Span(f"follow {subject}", "dim"))
         count = sum(entry.kind == "request" for entry in branch.followed)
-        rest = ((f"  {count:,} of {total}", "dim"), ("   f ", "key"), ("show all", "dim"))
-        return (*clip((("  following ", "text"), (subject, "accent")), width - width_of(rest)), *rest)
+        rest = (Span(f"  {count:,} of {total}", "dim"), Span("   f ", "key"), Span("show all", "dim"))
+        return (*clip((Span("  following ", "text"), Span(subject, "accent")), width - width_of(rest)), *rest)
 
     def bar_rows(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
         assert isinstance(view, DebugView)
         if name == self.SUMMARY_BAR_ID and self._shows_requests and (story := view.branch.story):
-            return fit([((f" ✖ {story.headline}", "bad"),)], width, height, ascii=ui.ascii)
+            return fit([(Span(f" ✖ {story.headline}", "bad"),)], width, height, ascii=ui.ascii)
         if name == self.NARRATION_BAR_ID and self._shows_requests and not self._is_narrating:
             return []
         return super().bar_rows(name, view, ui, width, height)

@@ -11,7 +11,7 @@ from tui.modes.lab.state import LabState
 from tui.modes.own.state import ScrollState
 from tui.shell.mode import View
 from tui.shell.painting.painter import Pane
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 
 
 class UserNodeLiveScreen(LiveScreen):
@@ -33,9 +33,11 @@ class UserNodeLiveScreen(LiveScreen):
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         if pane == "links":
-            return (("  messages per second, from row to column", "dim"),)
+            return (Span("  messages per second, from row to column", "dim"),)
         if pane != "stderr":
             return super().title_suffix(pane, view, max_width)
-        scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.mode_state(ScrollState).stderr_scroll else ()
+        scrolled: Row = (
+            (Span("  end ", "key"), Span("follow", "dim")) if self._ui.mode_state(ScrollState).stderr_scroll else ()
+        )
         assert isinstance(view, ClusterView)
-        return ((f"  {view.name_of(self._ui.mode_state(LabState).selected_node)}", "accent"), *scrolled)
+        return (Span(f"  {view.name_of(self._ui.mode_state(LabState).selected_node)}", "accent"), *scrolled)

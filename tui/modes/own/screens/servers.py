@@ -28,7 +28,7 @@ from tui.modes.own.server_names import with_server_names, with_server_names_in_c
 from tui.shell.mode import View
 from tui.shell.overlays import Overlay
 from tui.shell.painting.painter import Painter, Pane
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.themes import ThemeStyles
 
 _SUSPICION_PANE = Pane("phi", "SUSPICION  rows: observers")
@@ -77,9 +77,9 @@ class ServersLiveScreen(UserNodeLiveScreen, _ServerNamesScreen):
 
     def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         if pane == "links":
-            return (("  bytes per second, from row to column", "dim"),)
+            return (Span("  bytes per second, from row to column", "dim"),)
         if pane == "nodes" and self.focused_pane(self._ui) in (PICTURE_PANE.name, "nodes"):
-            return (("  y ", "key"), ("copy address", "dim"))
+            return (Span("  y ", "key"), Span("copy address", "dim"))
         return super().title_suffix(pane, view, max_width)
 
 
@@ -136,7 +136,7 @@ class PrecedingScreen(Overlay):
 
     def render_header(self, ui: UiState) -> Row:
         position = f"   {self._index + 1} of {len(self._lines)}   W ← earlier   → later"
-        return (("WHAT CAME BEFORE", "title"), (position, "dim"))
+        return (Span("WHAT CAME BEFORE", "title"), Span(position, "dim"))
 
     def render_rows(self, view: View, ui: UiState, width: int) -> list[Row]:
         return render_preceding(self._view, self._lines[self._index], width)

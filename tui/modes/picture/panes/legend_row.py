@@ -12,7 +12,7 @@ from cluster.text.plaintext import mask_controls
 from tui.modes.picture.panes.logs import names_entries
 from tui.modes.picture.panes.summary import describe_faults
 from tui.modes.picture.panes.traffic import label_style
-from tui.state import Line, Row
+from tui.state import Line, Row, Span
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.spans import width_of
 from tui.widgets.legend import Symbol
@@ -22,19 +22,19 @@ _LOSSES_WIDTH = len(" ✗ 100 lost ")  # always reserved, so that the first loss
 
 
 def render_legend(frame: Frame, emphasis: Emphasis, notice: str, width: int) -> Row:
-    line: Line = [("─", "frame")]
+    line: Line = [Span("─", "frame")]
     if frame.has_logs:
-        line.append((" LOG ", "heading"))
+        line.append(Span(" LOG ", "heading"))
     elif frame.focus.protocol == RUMOUR and frame.focus.rumour is not None:
         text = Label((mask_controls(frame.focus.rumour.text),)).fitted(width // 3)
-        line += [(f" {frame.focus.rumour_noun.upper()} ", "heading"), (f" {text} ", "text")]
-    ending = (f" {notice} " if notice else "", "dim")
+        line += [Span(f" {frame.focus.rumour_noun.upper()} ", "heading"), Span(f" {text} ", "text")]
+    ending = Span(f" {notice} " if notice else "", "dim")
     for symbol in _list_symbols(frame, emphasis):
-        entry = [(" ", ""), (symbol.glyph, symbol.style), (f" {symbol.meaning} ", "dim")]
+        entry = [Span(" "), Span(symbol.glyph, symbol.style), Span(f" {symbol.meaning} ", "dim")]
         if width_of([*line, *entry, ending]) + _LOSSES_WIDTH <= width:
             line += entry
-    losses = (f" ✗ {frame.lost_count} lost " if frame.lost_count else "", "bad")
-    return *line, ("─" * (width - width_of([*line, losses, ending])), "frame"), losses, ending
+    losses = Span(f" ✗ {frame.lost_count} lost " if frame.lost_count else "", "bad")
+    return *line, Span("─" * (width - width_of([*line, losses, ending])), "frame"), losses, ending
 
 
 def _list_symbols(frame: Frame, emphasis: Emphasis) -> Iterator[Symbol]:

@@ -24,7 +24,7 @@ from tui.modes.picture.panes.logs import draw_logs, measure_indexes
 from tui.modes.picture.panes.nodes import describe_node
 from tui.modes.picture.panes.traffic import list_links, list_messages
 from tui.modes.picture.view import PictureView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.cluster_picture.cards import draw_card, draw_tile, find_text_rows
 from tui.widgets.cluster_picture.layout import CARD_HEIGHT_MIN, CARD_WIDTH_FULL, LARGE_NAME_HEIGHT, Box, grow_parts
 from tui.widgets.cluster_picture.messages import DrawnMessage, Traffic
@@ -57,10 +57,10 @@ def rows(view: PictureView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def render_frame(frame: Frame, ui: UiState, width: int, height: int, staging: Staging | None = None) -> list[Row]:
     if width < _SIZE_MIN[0] or height < _SIZE_MIN[1]:
-        return fit([[(" too small for the moving picture", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[Span(" too small for the moving picture", "dim")]], width, height, ascii=ui.ascii)
     drawing = Drawing(frame, width, height, staging or Staging(), ascii=ui.ascii)
     lines = drawing.canvas.to_rows()
-    return [tuple((_to_ascii(text), style) for text, style in line) for line in lines] if ui.ascii else lines
+    return [tuple(Span(_to_ascii(text), style) for text, style in line) for line in lines] if ui.ascii else lines
 
 
 def _to_ascii(text: str) -> str:

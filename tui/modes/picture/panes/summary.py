@@ -13,7 +13,7 @@ from cluster.debugger.picture.focus import RAFT, RUMOUR, SUSPICION
 from cluster.debugger.picture.frames import Frame
 from cluster.text.event_phrases import shorten_elections
 from tui.modes.picture.panes.nodes import display_state
-from tui.state import Line, Row
+from tui.state import Line, Row, Span
 from tui.widgets.cluster_picture.cards import put_centred
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.canvas import Canvas
@@ -147,7 +147,7 @@ def render_event_lines(frame: Frame, width: int, height: int) -> list[Row]:
     for note in frame.notes:
         if not lines or width_of(lines[-1]) + cell_len(f" ▸ {note.text}") > width:
             lines.append([])
-        lines[-1] += [(" ▸ ", "accent"), (note.text, "bad" if note.is_trouble else "dim")]
+        lines[-1] += [Span(" ▸ ", "accent"), Span(note.text, "bad" if note.is_trouble else "dim")]
     return list(map(tuple, lines[max(0, len(lines) - height) :]))
 
 

@@ -7,7 +7,7 @@ from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.raft.descriptions import describe_entry
 from cluster.telemetry.tracing.turns import SentMessage
 from tui.modes.talk.view import STOPPED, TalkView
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 _IMPROVISED_SHOWN = 6
@@ -43,25 +43,25 @@ def _describe_message(sent: SentMessage) -> str:
 def render_status(view: TalkView) -> Row:
     """Return the step's commands, what a live cluster did after the step, or the key that leads on."""
     if view.quit_pending:
-        return ((" Press q again to quit.", "warn"),)
+        return (Span(" Press q again to quit.", "warn"),)
     if view.is_running:
         activity = "reading the recording" if view.is_recorded else "running on the cluster"
         activity = "simulating" if view.talk.simulated else activity
-        return (" esc stops  " if view.progress else " ", "dim"), (f"{view.progress or activity} …", "accent")
+        return Span(" esc stops  " if view.progress else " ", "dim"), Span(f"{view.progress or activity} …", "accent")
     if view.improvised:
         lead_on = "f to run on" if view.picture.progress >= 1 else "space to play or pause"
-        return ((f" Press {lead_on}, : for a command, or 0 to return to the script.", "dim"),)
+        return (Span(f" Press {lead_on}, : for a command, or 0 to return to the script.", "dim"),)
     if view.failure:
         retry = "" if view.talk.simulated and view.failure != STOPPED else "n to try again, or "
-        return ((f" Press {retry}N to skip the part.", "warn"),)
+        return (Span(f" Press {retry}N to skip the part.", "warn"),)
     if view.question:
-        return ((" Press n to find out.", "dim"),)
+        return (Span(" Press n to find out.", "dim"),)
     if view.scene is None:
         return ()
     if view.scene.rejection and (view.picture.frame is None or view.picture.progress >= 1):
-        return ((f" {view.scene.rejection}", "warn"),)
+        return (Span(f" {view.scene.rejection}", "warn"),)
     if view.scene.aftermath and view.picture.progress >= 1:
-        return (" f shows the rest  ", "dim"), (view.scene.aftermath, "warn")
+        return Span(" f shows the rest  ", "dim"), Span(view.scene.aftermath, "warn")
     if not view.scene.commands:
         return ()
-    return (" commands  ", "dim"), ("; ".join(view.scene.commands), "accent")
+    return Span(" commands  ", "dim"), Span("; ".join(view.scene.commands), "accent")

@@ -15,7 +15,7 @@ from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.modes.picture.panes import picture
 from tui.modes.talk.view import TalkView
 from tui.shell.privacy import redact_view
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.cursor import NodeSelection
 from tui.widgets.drawing.spans import fit, window_around
 
@@ -75,6 +75,8 @@ def _render_parts(view: TalkView, height: int) -> list[Row]:
     selected = view.part_number if view.agenda_cursor < 0 else view.agenda_cursor
     lines: list[Row] = [()] * max(0, (height - len(starts)) // 2)
     for number in window_around(len(starts), selected, height):
-        marker, style = ("▸", "title") if number == selected else (" ", "dim")
-        lines.append(((f"    {marker} ", "accent"), (f"{number + 1}. {view.talk.part_title(starts[number])}", style)))
+        marker, style = Span("▸", "title") if number == selected else (" ", "dim")
+        lines.append(
+            (Span(f"    {marker} ", "accent"), Span(f"{number + 1}. {view.talk.part_title(starts[number])}", style))
+        )
     return lines

@@ -37,8 +37,8 @@ _TICK_WIDTH_MIN = 8  # a time, and enough of the axis to separate it from the ne
 _LIMIT = re.compile(r"[<>]=? ?(\d+(?:\.\d+)?)\Z")
 # The ASCII glyph and the style of each layer of a stack. The last is for all other groups.
 _LAYERS = (("#", "term.0"), ("%", "term.1"), ("o", "term.4"), ("=", "term.2"), ("+", "term.3"), (":", "term.5"))
-_MIXED_LAYER = ("@", "text")
-_STEP_MARKS = {"harm": ("✖ ", "bad"), "good": ("✓ ", "good+bold")}
+_MIXED_LAYER = Span("@", "text")
+_STEP_MARKS = {"harm": Span("✖ ", "bad"), "good": Span("✓ ", "good+bold")}
 # By style. The outcome matters most, and a run that has done harm must not show only what went well.
 _MARK_PRIORITIES = {"bad": 0, "good+bold": 1, "cut": 2, "text": 2}
 
@@ -62,7 +62,7 @@ def render_charts(
     for curve, samples in zip(shown, run.curves, strict=False):
         plotted = _running_totals(samples) if curve.show == "count" else samples
         lines.append(
-            [(f" {curve.title} ", "axis"), _peak_label(curve, plotted), (f" in {duration(elapsed_us)}", "dim")]
+            [Span(f" {curve.title} ", "axis"), _peak_label(curve, plotted), Span(f" in {duration(elapsed_us)}", "dim")]
         )
         lines += _render_bars(curve, _resample(run, plotted, width - 2, length_ns), chart_height, ascii=ascii)
     return lines
@@ -72,10 +72,11 @@ def _peak_label(curve: Curve, samples: Sequence[Sample]) -> Span:
     """Describe the peak, and also the latest value if the curve can be negative."""
     values = [sample.value for sample in samples] or [0]
     if curve.depth:
-        return f"peak {max(values):g}, last {values[-1]:g}{_bad_value_mark(curve, values[-1])}", _style_of_value(
-            curve, values[-1]
+        return Span(
+            f"peak {max(values):g}, last {values[-1]:g}{_bad_value_mark(curve, values[-1])}",
+            _style_of_value(curve, values[-1]),
         )
-    return f"peak {max(values):g}{_bad_value_mark(curve, max(values))}", _style_of_value(curve, max(values))
+    return Span(f"peak {max(values):g}{_bad_value_mark(curve, max(values))}", _style_of_value(curve, max(values)))
 
 
 def _running_totals(samples: Sequence[Sample]) -> tuple[Sample, ...]:
@@ -145,7 +146,7 @@ def _render_bars(
     lines = [
         _build_row(
             [
-                (bars[min(8, max(0, bar_eighths - 8 * row))], _style_of_value(curve, value))
+                Span(bars[min(8, max(0, bar_eighths - 8 * row))], _style_of_value(curve, value))
                 for bar_eighths, value in zip(eighths, values, strict=True)
             ]
         )
@@ -165,7 +166,7 @@ def _render_bars(
             for bar_halves in halves
         ]
         cells = [
-            (glyph, _style_of_value(curve, value) if value < 0 else "dim")
+            Span(glyph, _style_of_value(curve, value) if value < 0 else "dim")
             for glyph, value in zip(glyphs, values, strict=True)
         ]
         lines.append(_build_row(_with_error_glyphs(cells)))
@@ -176,7 +177,7 @@ def _with_error_glyphs(glyphs: Sequence[Span]) -> list[Span]:
     """Replace the first glyph of each sequence of bad values with ✖, so that color is not the only signal."""
     before = ["", *(style for _, style in glyphs)]
     return [
-        ("✖" if style == "bad" != last and glyph != " " else glyph, style)
+        Span("✖" if style == "bad" != last and glyph != " " else glyph, style)
         for (glyph, style), last in zip(glyphs, before, strict=False)
     ]
 
@@ -184,8 +185,11 @@ def _with_error_glyphs(glyphs: Sequence[Span]) -> list[Span]:
 def _build_row(glyphs: Sequence[Span]) -> list[Span]:
     """Build a row, merging adjacent glyphs that have the same style."""
     return [
-        (" ", ""),
-        *(("".join(glyph for glyph, _ in group), style) for style, group in groupby(glyphs, key=lambda cell: cell[1])),
+        Span(" "),
+        *(
+            Span("".join(glyph for glyph, _ in group), style)
+            for style, group in groupby(glyphs, key=lambda cell: cell.style)
+        ),
     ]
 
 
@@ -243,8 +247,8 @@ class _LargeChart:
             self._put_row(self._left - 1, y, line)
         legend = self._draw_layers(curve, samples, groups, positive, limit)
         if limit and limit * len(positive) < curve.full / 2:  # its line has moved up to the first row's edge
-            legend.append(("  (not to scale below the limit)", "dim"))
-        title = [(curve.title.removesuffix(":"), "title"), *legend]
+            legend.append(Span("  (not to scale below the limit)", "dim"))
+        title = [Span(curve.title.removesuffix(":"), "title"), *legend]
         while len(title) > 1 and width_of(title) >= self.canvas.width:
             title.pop()
         self._put_row(1, rows[0], title)
@@ -274,7 +278,7 @@ class _LargeChart:
                 glyph, style = _LAYERS[bisect_left(edges, middle)] if top >= 4 * len(names) else _MIXED_LAYER
                 self.canvas.put(x, y, glyph if self._ascii else self.canvas.character_at(x, y), style)
         layers = [*zip(names, _LAYERS, strict=False), ("mixed", _MIXED_LAYER)] if names else []
-        return [(f"  {glyph if self._ascii else '■'} {name}", style) for name, (glyph, style) in layers]
+        return [Span(f"  {glyph if self._ascii else '■'} {name}", style) for name, (glyph, style) in layers]
 
     def _draw_limit(self, curve: Curve, limit: float, y: int) -> None:
         """Draw a line along the lower edge of row `y`, in front of the bars."""
@@ -295,7 +299,7 @@ class _LargeChart:
         names = {x: ", ".join(sorted(name for name in firsts if firsts[name] == x)) for x in firsts.values()}
         marks = [(x, text, "cut") for x, text in sorted(names.items())]
         for step, at_ns in steps:
-            sign, style = _STEP_MARKS.get(step.tone, ("", "text"))
+            sign, style = _STEP_MARKS.get(step.tone, Span("", "text"))
             marks += [(self._find_x(at_ns), sign + step.text, style)] if step.record else []
         marks.sort(key=lambda mark: _MARK_PRIORITIES[mark[2]])
         for x, text, style in marks:
@@ -305,7 +309,7 @@ class _LargeChart:
             ]
             for start, y, label in places:
                 if 0 <= start <= self.canvas.width - size and self.canvas.is_blank(start - 1, y, size + 2):
-                    self._put_row(start, y, [(label, style)])
+                    self._put_row(start, y, [Span(label, style)])
                     break
 
     def draw_time_axis(self, y: int) -> None:
@@ -320,13 +324,13 @@ class _LargeChart:
         for x in range(self._left, self._left + self._columns):
             if self.canvas.is_blank(x, y, 1):
                 is_faulty = any(first <= x <= last for first, last in spans)
-                self.canvas.put(x, y, *(("━", "cut+bold") if is_faulty else ("─", "line")))
+                self.canvas.put(x, y, *(Span("━", "cut+bold") if is_faulty else Span("─", "line")))
 
     def _find_x(self, at_ns: int) -> int:
         column = (at_ns - self._run.workload_start_ns) * self._columns // self._length_ns
         return self._left + min(self._columns - 1, max(0, column))
 
     def _put_row(self, x: int, y: int, spans: Sequence[Span]) -> None:
-        for text, style in clip([(mask_controls(text), style) for text, style in spans], self.canvas.width - x):
+        for text, style in clip([Span(mask_controls(text), style) for text, style in spans], self.canvas.width - x):
             self.canvas.put(x, y, text, style)
             x += cell_len(text)

@@ -8,7 +8,7 @@ from tui.modes.incidents.panes.drawings import editor_texts, strips
 from tui.modes.incidents.panes.drawings.run_panel import render_diagram
 from tui.modes.incidents.panes.drawings.run_table import render_table
 from tui.modes.incidents.panes.values import counter_mark
-from tui.state import Line, Row, UiState
+from tui.state import Line, Row, Span, UiState
 from tui.widgets.drawing.spans import draw_bar
 from tui.widgets.sequence import render_step_line
 
@@ -28,7 +28,7 @@ def render_with_steps(
     has_legend = bool(run.view_spec.note) and height - room > (len(gauges) or len(run.rows) + 1)
     free = height - room - has_legend
     layout = _render_layout(run, runs, ui, width, free) or gauges or render_table(run, runs, ui, width, free)
-    legend = [((f" {run.view_spec.note}", "dim"),)] * has_legend
+    legend = [(Span(f" {run.view_spec.note}", "dim"),)] * has_legend
     gap = [()] * (0 < room < height - len(layout) - has_legend)
     return [*steps, *gap, *map(tuple, layout), *legend]
 
@@ -54,5 +54,5 @@ def _render_gauges(run: RunView, width: int) -> list[Line]:
         room = max(0, width - len(label) - 1)
         bar = draw_bar(share, room).rstrip()
         style = counter_mark(run, index)[1] or "accent"
-        lines.append([(label, "text"), (bar, style), ("·" * (room - len(bar)), "faint")])
+        lines.append([Span(label, "text"), Span(bar, style), Span("·" * (room - len(bar)), "faint")])
     return lines

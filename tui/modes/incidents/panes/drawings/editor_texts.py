@@ -39,7 +39,9 @@ def render_editors(run: RunView, ui: UiState, width: int, height: int) -> list[l
         is_partial = first < count and (first > 0 or text_height < count)
         extent = f"  lines {first + 1}–{min(count, first + text_height)} of {count}" if is_partial else ""
         is_in_sync = all(other == text for other in others)
-        lines += [[*_render_title(run, ui, name, column, width - len(extent), is_in_sync=is_in_sync), (extent, "dim")]]
+        lines += [
+            [*_render_title(run, ui, name, column, width - len(extent), is_in_sync=is_in_sync), Span(extent, "dim")]
+        ]
         lines += _render_text(text, flag_differing_characters(text, others), ranges[name][first:], text_height)
     return lines
 
@@ -49,17 +51,17 @@ def render_excerpts(run: RunView, ui: UiState, width: int) -> list[list[Span]]:
     name_width = 1 + max(map(len, run.rows))
     lines = render_editors(run, ui, width - 1 - name_width, MIN_LINES * len(run.rows))
     pairs = zip(lines[::MIN_LINES], lines[1::MIN_LINES], strict=False)
-    return [[glyph, (name.ljust(name_width), style), *text] for (glyph, (name, style), *_), text in pairs]
+    return [[glyph, Span(name.ljust(name_width), style), *text] for (glyph, (name, style), *_), text in pairs]
 
 
 def _render_title(
     run: RunView, ui: UiState, editor: str, column_index: int, width: int, *, is_in_sync: bool
 ) -> list[Span]:
     """Render an editor's name and sync state, followed by the metrics that fit completely."""
-    spans: list[Span] = [process_glyph(run.processes[editor], run, ascii=ui.ascii), (editor, "title"), ("  ", "")]
-    spans.append(("✓ in sync", "good") if is_in_sync else ("differs", "warn"))
+    spans: list[Span] = [process_glyph(run.processes[editor], run, ascii=ui.ascii), Span(editor, "title"), Span("  ")]
+    spans.append(Span("✓ in sync", "good") if is_in_sync else Span("differs", "warn"))
     for i, cell in sorted(run.rows[editor].items()):
-        metric = [("  ", ""), (f"{run.view_spec.column[i].title} ", "dim"), (format_cell(cell.value), "")]
+        metric = [Span("  "), Span(f"{run.view_spec.column[i].title} ", "dim"), Span(format_cell(cell.value))]
         is_text = i == column_index or parse_show(run.view_spec.column[i])[0] == "words"
         if not is_text and cell.value is not None and width_of(spans) + width_of(metric) <= width:
             spans += metric
@@ -81,7 +83,7 @@ def _render_text(
 ) -> list[list[Span]]:
     """Render exactly `text_height` lines, so that the content below does not move."""
     lines: list[list[Span]] = [
-        [(" ", ""), *highlight_differences(text, is_different, begin, end)] for begin, end in line_ranges[:text_height]
+        [Span(" "), *highlight_differences(text, is_different, begin, end)] for begin, end in line_ranges[:text_height]
     ]
     return [*lines, *([] for _ in range(text_height - len(lines)))]
 
@@ -104,7 +106,7 @@ def highlight_differences(text: str, is_different: list[bool], begin: int, end: 
     start = begin
     while start < end:
         until = next((i for i in range(start, end) if is_different[i] != is_different[start]), end)
-        spans.append((text[start:until], "caret" if is_different[start] else ""))
+        spans.append(Span(text[start:until], "caret" if is_different[start] else ""))
         start = until
     return spans
 

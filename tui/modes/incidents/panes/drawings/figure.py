@@ -35,16 +35,16 @@ def render_figure(rows: list[FigureRow], spec: PictureSpec, width: int, height: 
         row = rows[index]
         line: list[Span] = []
         if row.rule.label != previous_label:
-            line.append((f" {row.rule.label}", "title"))
+            line.append(Span(f" {row.rule.label}", "title"))
         previous_label = row.rule.label
         if not has_labels_above:
             pad(line, label_width + 2)
         elif line:
-            lines.append(clip([(mask_controls(row.rule.label), "title")], width))
+            lines.append(clip([Span(mask_controls(row.rule.label), "title")], width))
             line = []
-        line.append((f"{_MARKS[row.rule.tone]} ", _COLORS[row.rule.tone]))
+        line.append(Span(f"{_MARKS[row.rule.tone]} ", _COLORS[row.rule.tone]))
         line += _render_content(row, min(width, _WIDTH_MAX) - width_of(line))
-        lines.append(clip([(mask_controls(text), style) for text, style in line], width))
+        lines.append(clip([Span(mask_controls(text), style) for text, style in line], width))
     return lines
 
 
@@ -53,16 +53,16 @@ def _render_content(row: FigureRow, width: int) -> list[Span]:
         return _render_cells(row, width)
     if row.bar:
         bar_width = max(_BAR_WIDTH_MIN, width - _BAR_TEXT_WIDTH - 1)
-        return [*_render_bar(row, bar_width), (" ", ""), *_render_text(row)]
+        return [*_render_bar(row, bar_width), Span(" "), *_render_text(row)]
     return _render_text(row)
 
 
 def _render_text(row: FigureRow) -> list[Span]:
     color = _COLORS[row.rule.tone]
     if row.rule.tone and len(row.text_parts) == 1:
-        return [(row.text_parts[0], color)]
+        return [Span(row.text_parts[0], color)]
     styles = ("text", f"{color}+inverse")
-    return [(part, styles[index % 2]) for index, part in enumerate(row.text_parts)]
+    return [Span(part, styles[index % 2]) for index, part in enumerate(row.text_parts)]
 
 
 def _render_bar(row: FigureRow, width: int) -> list[Span]:
@@ -74,22 +74,22 @@ def _render_bar(row: FigureRow, width: int) -> list[Span]:
     for value, glyph in zip(row.bar, "■□", strict=False):
         if value:
             length = round(width * min(1, value / rule.full))
-            cells += [(glyph, color)] * max(1, length)  # a small value must not look like zero
+            cells += [Span(glyph, color)] * max(1, length)  # a small value must not look like zero
     cells = cells[:width]
     if sum(row.bar) > rule.full:
-        cells[-1] = ("▶", color)
+        cells[-1] = Span("▶", color)
     if rule.limit:
         limit_x = round(width * rule.limit / rule.full)
         within = _pad_bar(cells[:limit_x], limit_x)
         beyond: list[Span] = []
         if sum(row.bar) > rule.limit:  # rounding must not decide whether a bar crosses the line
-            beyond = [(glyph, "bad") for glyph, _ in cells[limit_x:] or cells[-1:]]
-        return merge_spans([*within, ("┃", "title"), *_pad_bar(beyond, width - limit_x)])
+            beyond = [Span(glyph, "bad") for glyph, _ in cells[limit_x:] or cells[-1:]]
+        return merge_spans([*within, Span("┃", "title"), *_pad_bar(beyond, width - limit_x)])
     return merge_spans(_pad_bar(cells, width))
 
 
 def _pad_bar(cells: list[Span], width: int) -> list[Span]:
-    return [*cells, *[("·", "faint")] * (width - len(cells))]
+    return [*cells, *[Span("·", "faint")] * (width - len(cells))]
 
 
 def _render_cells(row: FigureRow, width: int) -> list[Span]:
@@ -105,5 +105,5 @@ def _render_cells(row: FigureRow, width: int) -> list[Span]:
             style = f"{color}+tinted"
         if text and text == row.rule.highlight:
             style = f"{color}+inverse"
-        spans += [*clip([(shown, style)], cell_width), (" ", "")]
+        spans += [*clip([Span(shown, style)], cell_width), Span(" ")]
     return spans[:-1]

@@ -39,7 +39,11 @@ def render_final_texts(final_texts: FinalTexts, width: int, label_width: int) ->
         "fixed": [(name, _render_excerpt(text, offsets[text], max_width, reference)) for text, name in fixed.items()],
     }
     return [
-        [(f"  {'' if number else label:<{label_width - 2}}", "heading"), (f"{name:<{name_width}}", "title"), *excerpt]
+        [
+            Span(f"  {'' if number else label:<{label_width - 2}}", "heading"),
+            Span(f"{name:<{name_width}}", "title"),
+            *excerpt,
+        ]
         for label, lines in excerpts.items()
         for number, (name, excerpt) in enumerate(lines)
     ]
@@ -83,4 +87,4 @@ def _render_excerpt(text: str, start: int, max_width: int, reference: str | None
     if after and (blank := text.rfind(" ", max(start, end - WORD_LENGTH_MAX), end)) > start:
         end = blank + 1  # do not end in the middle of a word
     different = [False] * len(text) if reference is None else flag_differing_characters(text, [reference])
-    return [(before, "dim"), *highlight_differences(text, different, start, end), (after, "dim")]
+    return [Span(before, "dim"), *highlight_differences(text, different, start, end), Span(after, "dim")]

@@ -64,17 +64,17 @@ def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: i
     assert grid is not None
     good_count = sum(cell_mark(run, name, 0)[1] == "good" for name in names)
     lines: list[list[Span]] = [
-        [(f" {run.view_spec.column[0].title} ", "axis"), _render_good_count(good_count, len(names))]
+        [Span(f" {run.view_spec.column[0].title} ", "axis"), _render_good_count(good_count, len(names))]
     ]
     for start in range(0, len(names), grid.boxes_per_line):
-        block: list[list[Span]] = [[(" ", "")] for _ in range(grid.box_height)]
+        block: list[list[Span]] = [[Span(" ")] for _ in range(grid.box_height)]
         for name in names[start : start + grid.boxes_per_line]:
             text, style = _render_box(run, name, ui, grid.box_width - 1)
             for line_index, line in enumerate(block):
                 is_gap = line_index == 2
                 line += [
-                    ((text if not line_index else "").ljust(grid.box_width - 1), "" if is_gap else style),
-                    (" ", ""),
+                    Span((text if not line_index else "").ljust(grid.box_width - 1), "" if is_gap else style),
+                    Span(" "),
                 ]
         lines += block
     return lines
@@ -83,9 +83,9 @@ def render_grid(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: i
 def _render_good_count(good_count: int, node_count: int) -> Span:
     """Render the number of nodes with a good value. If all nodes have one, use green and add a check mark."""
     return (
-        (f"{node_count} of {node_count} ✓", "good")
+        Span(f"{node_count} of {node_count} ✓", "good")
         if good_count == node_count
-        else (f"{good_count} of {node_count}", "title")
+        else Span(f"{good_count} of {node_count}", "title")
     )
 
 
@@ -94,15 +94,16 @@ def _render_box(run: RunView, name: str, ui: UiState, width: int) -> Span:
     process = run.processes.get(name)
     if process is not None and display_state(process, run) in ("down", "paused"):
         shape, process_style = process_glyph(process, run, ascii=ui.ascii)
-        return _format_box_label(name, shape, width), process_style
+        return Span(_format_box_label(name, shape, width), process_style)
     glyph, style = cell_mark(run, name, 0)
     cell = run.rows.get(name, {}).get(0)
     value = format_cell(cell.value) if cell is not None else ""
     if not value:
-        return _format_box_label(name, "·", width), "faint"
-    return _format_box_label(
-        name, "✓" if style == "good" else value, width, glyph or "…"
-    ), style + FILLED_STYLE_SUFFIX if style else "text"
+        return Span(_format_box_label(name, "·", width), "faint")
+    return Span(
+        _format_box_label(name, "✓" if style == "good" else value, width, glyph or "…"),
+        style + FILLED_STYLE_SUFFIX if style else "text",
+    )
 
 
 def _format_box_label(name: str, value: str, width: int, glyph: str = "") -> str:

@@ -33,7 +33,7 @@ _BODY_HEIGHT_MIN = 8  # cards are omitted if they would leave a chart or a diagr
 _NUMBER = re.compile(r"\d+")
 _FIGURE_HEIGHT = 6  # kept free for a figure, so that what is below it stays in place while its rows appear
 _BELOW_FIGURE_HEIGHT_MIN = 6  # a lower chart or diagram only distracts from the figure
-_VERDICT_MARKS = {"FAIL": ("✖ ", "bad+inverse"), "PASS": ("✓ ", "good+inverse")}
+_VERDICT_MARKS = {"FAIL": Span("✖ ", "bad+inverse"), "PASS": Span("✓ ", "good+inverse")}
 
 
 class Scene(NamedTuple):
@@ -70,7 +70,7 @@ def render_comparison(view: IncidentView, ui: UiState, width: int, height: int) 
         rows = _render_both(view, scenes, ui, width, height // 2, common)
         return fit([*rows[0], *[()] * (height // 2 - len(rows[0])), *rows[1]], width, height, ascii=ui.ascii)
     pairs = zip_longest(*_render_both(view, scenes, ui, half, height, common), fillvalue=())
-    joined = [(*left, (" " * (width - half - width_of(left)), ""), *right) for left, right in pairs]
+    joined = [(*left, Span(" " * (width - half - width_of(left))), *right) for left, right in pairs]
     return fit(joined, width, height, ascii=ui.ascii)
 
 
@@ -165,24 +165,24 @@ def _render_answers(view: IncidentView, variant: str, scene: Scene | None, width
     text, style = _describe_impact(view, variant, scene.shown if scene else None)
     headline = f" {VARIANT_LABELS[variant]}   {text} "
     main, others = _split_settings(view, variant)
-    room = width - width_of([(headline, "")])
+    room = width - width_of([Span(headline)])
     shown_count = len(main)
     while shown_count and width_of(_render_main_chips(main, shown_count)) > room:
         shown_count -= 1
     kept = _render_main_chips(main, shown_count)
     chips = [_render_chip(each) for each in others]
     if scene and scene.picture.label:
-        chips.insert(0, (f" following {scene.picture.label} ", "dim"))
+        chips.insert(0, Span(f" following {scene.picture.label} ", "dim"))
     if scene and scene.whole.scale > 1:  # the picture's times are those of a run at normal speed
-        chips.append((f" slowed {scene.whole.scale:g}× ", "dim"))
+        chips.append(Span(f" slowed {scene.whole.scale:g}× ", "dim"))
     if shown_count < len(main):
         chips = []  # a later setting in the place of a main one would seem to be the fix
     for chip in chips:
         if width_of([*kept, chip]) < room:
-            kept += [(" ", ""), chip]
+            kept += [Span(" "), chip]
         elif chip[1] != "dim":
             break
-    return clip([(headline + " " * (width - width_of([(headline, ""), *kept])), style), *kept], width)
+    return clip([Span(headline + " " * (width - width_of([Span(headline), *kept])), style), *kept], width)
 
 
 def _split_settings(view: IncidentView, variant: str) -> tuple[list[SettingLabel], list[SettingLabel]]:
@@ -196,16 +196,16 @@ def _split_settings(view: IncidentView, variant: str) -> tuple[list[SettingLabel
 
 
 def _render_chip(setting: SettingLabel) -> Span:
-    return f" {setting.name}={setting.value} ", "warn+tinted" if setting.is_changed else "text+tinted"
+    return Span(f" {setting.name}={setting.value} ", "warn+tinted" if setting.is_changed else "text+tinted")
 
 
 def _render_main_chips(settings: list[SettingLabel], shown_count: int) -> list[Span]:
     """Count the settings that are not shown, because a part of a fix can be a wrong fix: a TTL without renewal."""
     chips: list[Span] = []
     for setting in settings[:shown_count]:
-        chips += [(" ", ""), _render_chip(setting)]
+        chips += [Span(" "), _render_chip(setting)]
     if 0 < shown_count < len(settings):
-        chips.append((f"+{len(settings) - shown_count} ", "text+tinted"))
+        chips.append(Span(f"+{len(settings) - shown_count} ", "text+tinted"))
     return chips
 
 
@@ -217,11 +217,11 @@ def _describe_impact(view: IncidentView, variant: str, run: RunView | None) -> S
     is_inconclusive = run is not None and run.is_over and (not run.outcome or run.outcome.verdict not in _VERDICT_MARKS)
     if run is None or impact is None or is_inconclusive:
         status, style = describe_run_state(view, variant)
-        return status, f"{style}+tinted"
+        return Span(status, f"{style}+tinted")
     if impact.number == UNKNOWN_NUMBER:
-        return impact.caption + (": counted at the end" if run.outcome is None else ""), "title+tinted"
+        return Span(impact.caption + (": counted at the end" if run.outcome is None else ""), "title+tinted")
     text = f"{group_digits(str(impact.number))} {impact.caption}"
     if run.outcome is None:
-        return f"{text}{' (frozen)' if run.frozen_ns else ''}", "title+tinted"
+        return Span(f"{text}{' (frozen)' if run.frozen_ns else ''}", "title+tinted")
     mark, style = _VERDICT_MARKS[run.outcome.verdict]
-    return mark + text, style
+    return Span(mark + text, style)

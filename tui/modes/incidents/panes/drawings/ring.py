@@ -127,7 +127,7 @@ def _render_server_status(run: RunView, ui: UiState, name: str, width: int) -> l
     lines = [render_server_label(run, name, ui)]
     for part in parts:
         if width_of(lines[-1]) + len(SEPARATOR) + width_of(part) > width:
-            lines.append([(" " * min(2 + len(name), width - width_of(part)), ""), *part])
+            lines.append([Span(" " * min(2 + len(name), width - width_of(part))), *part])
         else:
-            lines[-1] += [(SEPARATOR if len(lines[-1]) > 2 else " ", "dim"), *part]
+            lines[-1] += [Span(SEPARATOR if len(lines[-1]) > 2 else " ", "dim"), *part]
     return lines

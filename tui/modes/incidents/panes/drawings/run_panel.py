@@ -35,7 +35,15 @@ def render_panel(view: IncidentView, variant: str, ui: UiState, width: int, heig
             and view.incident.implemented
             and variant not in (*view.running_variants, *view.queued_variants)
         ):
-            lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
+            lines.append(
+                [
+                    Span(" "),
+                    Span(key, "key"),
+                    Span(" run this variant  ", "dim"),
+                    Span("v", "key"),
+                    Span(" run both", "dim"),
+                ]
+            )
         return fit(
             [*lines, *_render_preview(view, variant, width, height - len(lines) - 1)], width, height, ascii=ui.ascii
         )
@@ -46,9 +54,9 @@ def render_panel(view: IncidentView, variant: str, ui: UiState, width: int, heig
             lines[0] += counters
         else:
             # Drop the trailing space, which could truncate the last counter's glyph.
-            lines.append([(" ", ""), *_render_counters(run, width - 1)[1:-1]])
+            lines.append([Span(" "), *_render_counters(run, width - 1)[1:-1]])
     lines += _render_diagram_or_table(run, all_runs, ui, width, height - len(lines))
-    lines += [[(f" {run.view_spec.note}", "dim")]] if run.view_spec.note else []
+    lines += [[Span(f" {run.view_spec.note}", "dim")]] if run.view_spec.note else []
     lines += curves.render_charts(run, all_runs, width, height - len(lines), ascii=ui.ascii)
     return fit(lines, width, height, ascii=ui.ascii)
 
@@ -141,13 +149,13 @@ def _render_state_line(view: IncidentView, variant: str) -> Line:
     """Render the run's progress or verdict, with a note if the user controls its faults or has intervened."""
     status, style = describe_run_state(view, variant)
     run = view.runs.get(variant)
-    spans: list[Span] = [(f" {status}", style)]
+    spans: list[Span] = [Span(f" {status}", style)]
     if run is None or run.description is None:
         return spans
     if has_manual_actions(run):
-        spans.append(("   modified manually", "warn"))
+        spans.append(Span("   modified manually", "warn"))
     elif variant in view.manual_variants:
-        spans.append(("   manual", "warn"))
+        spans.append(Span("   manual", "warn"))
     return spans
 
 
@@ -160,13 +168,15 @@ def _render_counters(run: RunView, max_width: int = 10_000) -> list[Span]:
     for i, (counter, cell) in enumerate(zip(run.view_spec.counter, run.counters, strict=True)):
         glyph, style = counter_mark(run, i)
         value = group_digits(format_cell(cell.value)) or "–"
-        parts.append([(f"{counter.title} ", "dim"), (f"{value} {glyph}".rstrip(), style or "title"), ("  ", "")])
+        parts.append(
+            [Span(f"{counter.title} ", "dim"), Span(f"{value} {glyph}".rstrip(), style or "title"), Span("  ")]
+        )
     kept = columns_that_fit(run.view_spec.counter, [width_of(part) - COLUMN_GAP for part in parts], max_width)
-    return [("   ", ""), *(span for i in kept for span in parts[i])]
+    return [Span("   "), *(span for i in kept for span in parts[i])]
 
 
 def _render_record_counts(run: RunView) -> list[Line]:
     """Render how many log records of each kind the processes wrote, for an incident without a table or diagram."""
     counts = sorted((key, count) for key, count in run.record_counts.items() if not key.startswith("trace/"))
     counts = counts or sorted(run.record_counts.items())  # traces are shown only if there is nothing else
-    return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in counts]
+    return [[Span(f" {key.replace('.jsonl:', '  '):<32}", "dim"), Span(str(count))] for key, count in counts]

@@ -55,21 +55,21 @@ def render_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int,
         glyph = (
             process_glyph(run.processes[name], run, ascii=ui.ascii)
             if rows_are_processes and name in run.processes
-            else (" ", "")
+            else Span(" ")
         )
         if name in named and not {"bad", "warn"} & styles and not rows_are_processes:
-            glyph, styles = ("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
-        spans: list[Span] = [glyph, (_truncate_name(name), "bad" if "bad" in styles else "")]
+            glyph, styles = Span("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
+        spans: list[Span] = [glyph, Span(_truncate_name(name), "bad" if "bad" in styles else "")]
         for i, offset in offsets.items():
             pad(spans, offset)
             spans.append(texts[name][i])
         lines.append(spans)
     if ui.zoom and hidden:
         omitted = f" (additional rows not recorded: {run.omitted_rows})" if run.omitted_rows else ""
-        lines.append([(f" {scrolling.describe_hidden_rows(ui, hidden)}{omitted}", "dim")])
+        lines.append([Span(f" {scrolling.describe_hidden_rows(ui, hidden)}{omitted}", "dim")])
     elif hidden or run.omitted_rows:
         can_zoom = not ui.zoom and ui.pane <= len(VARIANTS)  # z enlarges the focused pane
-        lines.append([(f" … {hidden + run.omitted_rows} more{': z to enlarge' if can_zoom else ''}", "dim")])
+        lines.append([Span(f" … {hidden + run.omitted_rows} more{': z to enlarge' if can_zoom else ''}", "dim")])
     return lines
 
 
@@ -107,12 +107,12 @@ def _truncate_name(name: str) -> str:
 
 def _render_heading(run: RunView, offsets: dict[int, int]) -> Line:
     """Render the table's heading. `offsets` maps the index of each visible column to its position in the line."""
-    spans: list[Span] = [(f" {run.view_spec.title}", "axis")]
+    spans: list[Span] = [Span(f" {run.view_spec.title}", "axis")]
     for i, offset in offsets.items():
         pad(spans, offset)
-        spans.append((run.view_spec.column[i].title, "axis"))
+        spans.append(Span(run.view_spec.column[i].title, "axis"))
     missing = len(run.view_spec.column) - len(offsets)
-    return [*spans, (f"  +{missing}", "dim")] if missing else spans
+    return [*spans, Span(f"  +{missing}", "dim")] if missing else spans
 
 
 def _format_value(run: RunView, row_name: str, column_index: int, now_ns: int) -> Span:
@@ -120,13 +120,13 @@ def _format_value(run: RunView, row_name: str, column_index: int, now_ns: int) -
     cell = run.rows.get(row_name, {}).get(column_index)
     column = run.view_spec.column[column_index]
     if cell is None:
-        return "·", "faint"
+        return Span("·", "faint")
     if column.until:  # such a value is pending until a later record clears it, so show its age
         return (
-            ("–", "faint")
+            Span("–", "faint")
             if cell.value is None
-            else (f"{format_cell(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
+            else Span(f"{format_cell(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
         )
     glyph, style = cell_mark(run, row_name, column_index)
     glyph += " handled" if is_fault_handled(run, row_name, column_index) else ""
-    return f"{format_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style
+    return Span(f"{format_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style)

@@ -29,7 +29,7 @@ def render_racks(run: RunView, ui: UiState, width: int, height: int) -> list[lis
     lines: list[list[Span]] = [[] for _ in range(1 + lines_per_server * servers_max)]
     for number, (rack, names) in enumerate(servers_by_rack.items()):
         column = [
-            [(rack, "axis")],
+            [Span(rack, "axis")],
             *(
                 line
                 for name in names
@@ -45,7 +45,7 @@ def render_racks(run: RunView, ui: UiState, width: int, height: int) -> list[lis
 
 
 def _render_values_below_name(run: RunView, name: str) -> list[Span]:
-    return [("  ", ""), *(span for part in render_server_values(run, name) for span in (*part, (" ", "")))]
+    return [Span("  "), *(span for part in render_server_values(run, name) for span in (*part, Span(" ")))]
 
 
 def render_server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
@@ -55,8 +55,8 @@ def render_server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     activity = describe_activity(run, name)
     return [
         process_glyph(process, run, ascii=ui.ascii),
-        (name, "title+selected" if is_selected else "title"),
-        *([(" ", ""), activity] if activity[0] else []),
+        Span(name, "title+selected" if is_selected else "title"),
+        *([Span(" "), activity] if activity.text else []),
     ]
 
 
@@ -67,17 +67,17 @@ def describe_activity(run: RunView, name: str) -> Span:
     """
     process = run.processes.get(name)
     if process is None or not process.spans:
-        return "", ""
+        return Span("")
     since = duration((max(run.ended_ns or run.now_ns, process.spans[-1].from_ns) - process.spans[-1].from_ns) // 1_000)
     match display_state(process, run):
         case "paused":
-            return f"paused {since}", "paused"
+            return Span(f"paused {since}", "paused")
         case "down":
-            return f"down {since}", "dead"
+            return Span(f"down {since}", "dead")
     # The activity comes from the server's own records, so it can be out of date.
     cell = run.rows.get(name, {}).get(0)
     if cell is None or cell.at_ns < _last_start_ns(process):
-        return "", ""
+        return Span("")
     return _format_value(run, name, 0)
 
 
@@ -100,10 +100,10 @@ def render_server_values(run: RunView, name: str, first_column: int = 1) -> list
         cell = run.rows.get(name, {}).get(i)
         if i >= first_column and cell is not None and cell.value not in (None, ""):
             # A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
-            parts.append([*([] if column.stage else [(f"{column.title} ", "dim")]), _format_value(run, name, i)])
+            parts.append([*([] if column.stage else [Span(f"{column.title} ", "dim")]), _format_value(run, name, i)])
     return parts
 
 
 def _format_value(run: RunView, name: str, column_index: int) -> Span:
     glyph, style = cell_mark_ignoring_row(run, name, column_index)
-    return f"{format_cell(run.rows[name][column_index].value)} {glyph}".rstrip(), style
+    return Span(f"{format_cell(run.rows[name][column_index].value)} {glyph}".rstrip(), style)

@@ -65,23 +65,23 @@ def render_strips(
     lines = [
         _lay_out_columns(
             starts,
-            [(title, "axis"), *((column_spec.title, "axis") for column_spec in run.view_spec.column)],
+            [Span(title, "axis"), *(Span(column_spec.title, "axis") for column_spec in run.view_spec.column)],
         )
     ]
     if entries_per_cell > 1:
         notes = (f" (a cell shows the highest of {entries_per_cell})", f", max of {entries_per_cell}")
         fitting = (note for note in notes if width_of(lines[0]) + len(note) <= width)
-        lines[0].append((next(fitting, f" 1:{entries_per_cell}"), "dim"))
+        lines[0].append(Span(next(fitting, f" 1:{entries_per_cell}"), "dim"))
     for name in names:
         cells = _render_strip(column, strips[name], entries_per_cell)
         lines.append(
-            [*_lay_out_columns(starts, [(name, ""), *texts[name], ("", "")]), *merge_spans(cells[:cells_per_line])]
+            [*_lay_out_columns(starts, [Span(name), *texts[name], Span("")]), *merge_spans(cells[:cells_per_line])]
         )
         lines += [
-            [(" " * starts[-1], ""), *merge_spans(cells[start : start + cells_per_line])]
+            [Span(" " * starts[-1]), *merge_spans(cells[start : start + cells_per_line])]
             for start in range(cells_per_line, cells_per_line * lines_per_strip, cells_per_line)
         ]
-    return [*lines, [(f" {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]] if has_footer else lines
+    return [*lines, [Span(f" {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]] if has_footer else lines
 
 
 def _decode_strip(run: RunView, name: str, column_index: int) -> Strip:
@@ -96,12 +96,12 @@ def _decode_strip(run: RunView, name: str, column_index: int) -> Strip:
 def _format_value(run: RunView, row_name: str, column_index: int) -> Span:
     cell = run.rows.get(row_name, {}).get(column_index)
     glyph, style = cell_mark(run, row_name, column_index)
-    return (f"{format_cell(cell.value)} {glyph}".rstrip(), style) if cell is not None else ("·", "faint")
+    return Span(f"{format_cell(cell.value)} {glyph}".rstrip(), style) if cell is not None else Span("·", "faint")
 
 
 def _lay_out_columns(offsets: Sequence[int], spans: Sequence[Span]) -> list[Span]:
     """Lay out one line: the first span at the left edge, and each further span at its offset in `offsets`."""
-    line: list[Span] = [(" ", ""), spans[0]]
+    line: list[Span] = [Span(" "), spans[0]]
     for start, span in zip(offsets, spans[1:], strict=True):
         pad(line, start)
         line.append(span)
@@ -116,9 +116,9 @@ def _render_strip(column: Column, strip: Strip, entries_per_cell: int) -> list[S
     for cell_index, start in enumerate(range(0, len(strip.levels), entries_per_cell)):
         level = max(strip.levels[start : start + entries_per_cell])
         if cell_index in marked:
-            cells.append((HIGHLIGHT_GLYPH, "marked+selected"))
+            cells.append(Span(HIGHLIGHT_GLYPH, "marked+selected"))
         elif start >= used:
-            cells.append((SHADES[0], "faint"))
+            cells.append(Span(SHADES[0], "faint"))
         else:
-            cells.append((SHADES[int(level)], "bad" if evaluate_test(column.bad, level) else "accent"))
+            cells.append(Span(SHADES[int(level)], "bad" if evaluate_test(column.bad, level) else "accent"))
     return cells

@@ -79,7 +79,7 @@ def _render_titles(
     long = f" worst of {rows_per_glyph}"
     short = f" 1:{rows_per_glyph}"
     note = long if all(width_of(title) + len(long) <= tile_width for title in titles) else short
-    return [[*title, (note, "dim")] if width_of(title) + len(note) <= tile_width else title for title in titles]
+    return [[*title, Span(note, "dim")] if width_of(title) + len(note) <= tile_width else title for title in titles]
 
 
 def _render_title(run: RunView, row_names: Sequence[str], column_index: int, ui: UiState) -> list[Span]:
@@ -92,9 +92,13 @@ def _render_title(run: RunView, row_names: Sequence[str], column_index: int, ui:
     glyphs = [
         cell_mark(run, name, column_index) for name in row_names if _table_value(run, name, column_index) is not None
     ]
-    worst = min(glyphs, key=lambda glyph: STYLE_PRIORITY.index(glyph[1]), default=("", ""))
+    worst = min(glyphs, key=lambda glyph: STYLE_PRIORITY.index(glyph.style), default=Span(""))
     spans = [process_glyph(process, run, ascii=ui.ascii)] if process is not None else []
-    return [*spans, (column.title, "axis"), (f" {glyphs.count(worst)} {worst[0]}".rstrip(), worst[1] or "title")]
+    return [
+        *spans,
+        Span(column.title, "axis"),
+        Span(f" {glyphs.count(worst)} {worst.text}".rstrip(), worst.style or "title"),
+    ]
 
 
 def _table_value(run: RunView, row_name: str, column_index: int) -> object:
@@ -109,7 +113,7 @@ def _choose_glyph(run: RunView, row_names: Sequence[str], column_index: int, gly
         candidates, key=lambda candidate: candidate[2] is not None
     )
     return (
-        ("·".ljust(glyph_width), "faint")
+        Span("·".ljust(glyph_width), "faint")
         if value is None
-        else ((glyph or format_cell(value)[:1]).ljust(glyph_width), style)
+        else Span((glyph or format_cell(value)[:1]).ljust(glyph_width), style)
     )

@@ -17,7 +17,7 @@ from tui.modes.incidents.panes.lanes.time_axis import (
     truncate,
 )
 from tui.modes.incidents.panes.wording.fault_text import format_as_command
-from tui.state import Line
+from tui.state import Line, Span
 from tui.widgets.drawing.spans import duration
 
 FAULT_LANES_MAX = 3
@@ -95,10 +95,10 @@ def _render_fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis
     begin = len(bars) - len(bars.lstrip())
     note = _describe_fault_timing(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
     if note and len(note) + 1 <= axis.cell_count - len(bars):
-        return [*spans, (bars, "warn"), (f" {note}", "dim")]
+        return [*spans, Span(bars, "warn"), Span(f" {note}", "dim")]
     if note and len(note) + 1 <= begin:  # before the bar
-        return [*spans, (f"{note.rjust(begin - 1)} ", "dim"), (bars.lstrip(), "warn")]
-    return [*spans, (bars, "warn")]
+        return [*spans, Span(f"{note.rjust(begin - 1)} ", "dim"), Span(bars.lstrip(), "warn")]
+    return [*spans, Span(bars, "warn")]
 
 
 def _describe_fault_timing(run: RunView, fault: ObservedFault) -> str:
@@ -121,10 +121,10 @@ def render_window_lane(run: RunView, axis: TimeAxis) -> list[Line]:
     spans = render_label("vulnerable window", "accent")
     windows = open_periods(run)
     if not windows:
-        return [[*spans, ("never opened" if run.is_over else "not open yet", "faint")]]
+        return [[*spans, Span("never opened" if run.is_over else "not open yet", "faint")]]
     cells = [" "] * axis.cell_count
     for opened_ns, closed_ns in windows:
         begin = axis.cell_at(opened_ns)
         end = axis.cell_at(closed_ns or axis.now_ns)
         cells[begin : end + 1] = "━" * (end - begin + 1)
-    return [[*spans, ("".join(cells).rstrip(), "accent")]]
+    return [[*spans, Span("".join(cells).rstrip(), "accent")]]

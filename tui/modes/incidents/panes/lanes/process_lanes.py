@@ -28,14 +28,14 @@ def render_process_lane(
     highlight = "+selected" if is_selected else ""
     pid_text = str(process.pid) if process.pid and not ui.presenting else ""
     name = f"{process.name[:NAME_WIDTH]:<{NAME_WIDTH}} "
-    state = (f"{glyph}{process_state_letter(process, run):<1} ", style)
-    spans: list[Span] = [("▸" if is_selected else " ", "selected" if is_selected else "")]
+    state = Span(f"{glyph}{process_state_letter(process, run):<1} ", style)
+    spans: list[Span] = [Span("▸" if is_selected else " ", "selected" if is_selected else "")]
     if process.link_ends:  # a proxy's name is uninformative, so show its link in place of the PID
         link_width = LABEL_WIDTH - 1 - len(process.name) - 1 - len(state[0])
         link = _link_label(process.link_ends, link_width - 1)
-        spans += [(f"{process.name} ", f"title{highlight}"), state, (f"{link:<{link_width}}", "dim")]
+        spans += [Span(f"{process.name} ", f"title{highlight}"), state, Span(f"{link:<{link_width}}", "dim")]
     else:
-        spans += [(name, f"title{highlight}"), state, (f"{pid_text:<{PID_WIDTH}}"[:PID_WIDTH], "dim")]
+        spans += [Span(name, f"title{highlight}"), state, Span(f"{pid_text:<{PID_WIDTH}}"[:PID_WIDTH], "dim")]
     assert width_of(spans) == LABEL_WIDTH, "process and fault lanes must align"
     return [*spans, *render_process_activity(run, process, axis)]
 
@@ -54,7 +54,7 @@ def _link_label(ends: tuple[str, ...], max_width: int) -> str:
 
 def render_process_activity(run: RunView, process: ObservedProcess, axis: TimeAxis) -> Line:
     """Render a process lane without its label."""
-    cells = [(" ", "")] * axis.cell_count
+    cells = [Span(" ")] * axis.cell_count
     for i, span in enumerate(process.spans):
         if span.state == "gone" and run.phase == "ending" and process.exit_status >= 0:
             continue
@@ -63,15 +63,15 @@ def render_process_activity(run: RunView, process: ObservedProcess, axis: TimeAx
             continue
         begin = axis.cell_at(span.from_ns)
         end = axis.cell_at(until_ns)
-        mark = {"up": ("─", "follower"), "paused": ("‖", "paused"), "gone": (" ", "")}[span.state]
+        mark = {"up": Span("─", "follower"), "paused": Span("‖", "paused"), "gone": Span(" ")}[span.state]
         for index in range(begin, end + 1):
             cells[index] = mark
         if span.state == "gone":
-            cells[begin] = ("✖", "dead")
+            cells[begin] = Span("✖", "dead")
     for folder, glyph, style in (("trace", "•", "follower"), ("history", "•", "accent"), ("ledger", "┃", "title")):
         for key, slots in run.timeline_slots.items():
             if key.startswith(f"{folder}/{process.name}.jsonl:"):
                 for slot in slots:
                     if axis.start_ns <= (slot + 1) * TIMELINE_SLOT_NS and slot * TIMELINE_SLOT_NS <= axis.now_ns:
-                        cells[axis.cell_at(slot * TIMELINE_SLOT_NS)] = (glyph, style)
+                        cells[axis.cell_at(slot * TIMELINE_SLOT_NS)] = Span(glyph, style)
     return merge_spans(cells)

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, elapsed_us
-from tui.state import Line
+from tui.state import Line, Span
 from tui.widgets.drawing.spans import pad, width_of
 
 LABEL_WIDTH = 23
@@ -50,13 +50,13 @@ def render_axis_labels(variant: str, axis: TimeAxis, span_ns: int) -> Line:
         if offset + len(text) <= LABEL_WIDTH + axis.cell_count and offset >= width_of(spans):
             if offset > width_of(spans):
                 pad(spans, offset)
-            spans.append((text, "axis"))
+            spans.append(Span(text, "axis"))
     return spans
 
 
 def render_label(text: str, style: str) -> Line:
     """Render a lane's label, padded or cut to `LABEL_WIDTH`."""
-    return [(f" {text}"[:LABEL_WIDTH].ljust(LABEL_WIDTH), style)]
+    return [Span(f" {text}"[:LABEL_WIDTH].ljust(LABEL_WIDTH), style)]
 
 
 def truncate(text: str, max_width: int) -> str:

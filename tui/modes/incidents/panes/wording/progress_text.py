@@ -17,43 +17,47 @@ from tui.modes.incidents.panes.run_status import PHASE_LABELS, notable_settings
 from tui.modes.incidents.panes.wording.fault_text import SIMULTANEOUS_NS, TERMINATING_FAULTS, describe_active_fault
 from tui.modes.incidents.state import BROKEN
 from tui.modes.incidents.view import IncidentView
+from tui.state import Span
 from tui.widgets.drawing.spans import duration
 
-Sentence = tuple[str, str]  # text and style
 NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
 
 
-def describe_progress(view: IncidentView, variant: str, run: RunView, *, at_onset: bool = False) -> Sentence:
+def describe_progress(view: IncidentView, variant: str, run: RunView, *, at_onset: bool = False) -> Span:
     """Describe what is happening in a run.
 
     With `at_onset`, a fault that has just begun shows only its planned duration: "for 2.5 s", not "for 0.1 s of 2.5 s".
     """
     name = variant_name(variant)
     if not run.workload_start_ns:
-        return f"The {name} run is {PHASE_LABELS.get(run.phase, 'in progress')}.", "dim"
+        return Span(f"The {name} run is {PHASE_LABELS.get(run.phase, 'in progress')}.", "dim")
     if run.phase == "ending":
-        return "The workload has finished. After the processes exit, the oracle checks the records.", "dim"
+        return Span("The workload has finished. After the processes exit, the oracle checks the records.", "dim")
     active = [
         fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.duration_ms or 0) < NARRATED_FAULT_MIN_MS
     ]
     if active:
         return _describe_fault(variant, run, _choose_fault_to_narrate(active), at_onset=at_onset)
     if is_window_open(run) and view.incident is not None:
-        return f"The vulnerable window is open: {view.incident.vulnerable_window}.", "warn"
+        return Span(f"The vulnerable window is open: {view.incident.vulnerable_window}.", "warn")
     if run.faults and run.faults[-1].step < 0:
         fault = run.faults[-1]
         position = describe_window_position(run, fault)
-        return (
+        return Span(
             f"Your last command in the {name} run: {fault_name(fault.fault_type)} {fault.target}"
             f"{f', {position}' if position else ''}. "
             "The run is marked as modified.",
             "warn",
         )
     if variant in view.manual_variants and not run.answers:
-        return f"The {name} run will freeze before the incident's fault so that you can choose what to inject.", "text"
+        return Span(
+            f"The {name} run will freeze before the incident's fault so that you can choose what to inject.", "text"
+        )
     if run.answers and set(run.answers) == {NO_FAULT}:
-        return f"You skipped the fault in the {name} run. Check whether the run still fails.", "text"
-    return _describe_symptoms(view, variant) or f"The {name} run is in progress; its records are shown live.", "text"
+        return Span(f"You skipped the fault in the {name} run. Check whether the run still fails.", "text")
+    return Span(
+        _describe_symptoms(view, variant) or f"The {name} run is in progress; its records are shown live.", "text"
+    )
 
 
 def _choose_fault_to_narrate(active_faults: Sequence[ObservedFault]) -> ObservedFault:
@@ -76,7 +80,7 @@ def _describe_symptoms(view: IncidentView, variant: str) -> str:
     )
 
 
-def _describe_fault(variant: str, run: RunView, fault: ObservedFault, *, at_onset: bool) -> Sentence:
+def _describe_fault(variant: str, run: RunView, fault: ObservedFault, *, at_onset: bool) -> Span:
     """Describe an active fault: its target, its duration so far, and its purpose in the spec."""
     elapsed_us = (run.now_ns - fault.started_ns) // 1_000
     planned_us = round((fault.duration_ms or 0) * 1_000)
@@ -95,7 +99,7 @@ def _describe_fault(variant: str, run: RunView, fault: ObservedFault, *, at_onse
     explanation = f": {reason}" if reason else f", {position}" if position else ""
     manual_note = " (manual)" if fault.step < 0 else ""
     if fault.fault_type in RESPONSE_FAULTS:
-        return (
+        return Span(
             f"{variant_name(variant).capitalize()} run: "
             f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} affected so far{explanation}.",
             "warn",
@@ -105,7 +109,7 @@ def _describe_fault(variant: str, run: RunView, fault: ObservedFault, *, at_onse
         if manual_note and fault.fault_type in TERMINATING_FAULTS and not fault.duration_ms
         else ""
     )
-    return (
+    return Span(
         f"{variant_name(variant).capitalize()} run: "
         f"{describe_active_fault(run, fault)}{manual_note} for {length}{explanation}.{restart_hint}",
         "warn",

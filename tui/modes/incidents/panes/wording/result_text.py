@@ -16,10 +16,9 @@ from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes import manual_prompt
-from tui.modes.incidents.panes.wording.progress_text import Sentence
 from tui.modes.incidents.state import BROKEN, FIXED, IncidentState
 from tui.modes.incidents.view import IncidentView
-from tui.state import UiState
+from tui.state import Span, UiState
 from tui.widgets.drawing.spans import count, format_number, join_names
 
 UNMET_CONDITIONS_MAX = 2  # the most unmet preconditions to name for an inconclusive run; the rest are counted
@@ -27,7 +26,7 @@ UNMET_CONDITIONS_MAX = 2  # the most unmet preconditions to name for an inconclu
 TWO_ROWS_LENGTH = 150
 
 
-def describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: UiState) -> Sentence:
+def describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: UiState) -> Span:
     """Summarize the finished runs and suggest the next key to press."""
     state = ui.mode_state(IncidentState)
     outcomes = {variant: run.outcome for variant, run in view.runs.items() if run.outcome is not None}
@@ -39,9 +38,9 @@ def describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: Ui
         if run.lost_reason
     }
     if failures and (state.variant in failures or not outcomes):
-        return failures.get(state.variant, next(iter(failures.values()))), "bad"
+        return Span(failures.get(state.variant, next(iter(failures.values()))), "bad")
     if broken is None and fixed is None:
-        return _first_run_hint(view, incident), "text"
+        return Span(_first_run_hint(view, incident), "text")
     if view.comparable_outcomes is not None and (sentence := _describe_pair(view, *view.comparable_outcomes)):
         return sentence
     fixed_only = fixed is not None and (
@@ -52,19 +51,19 @@ def describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: Ui
     return _describe_single_run(view, incident, shown, state.setting)
 
 
-def _describe_pair(view: IncidentView, broken: Outcome, fixed: Outcome) -> Sentence | None:
+def _describe_pair(view: IncidentView, broken: Outcome, fixed: Outcome) -> Span | None:
     """Compare the broken and the fixed run of one seed, or return None if describing the broken run is enough."""
     if (broken.verdict, fixed.verdict) == ("FAIL", "PASS"):
         circumstances = "Under the same faults" if view.runs[BROKEN].faults else "With the same workload"
         message = f"{circumstances}, the broken run {_describe_result(broken)} and the fixed run passed."
-        return f"{message} Press t to change one setting, or v to rerun both.", "good"
+        return Span(f"{message} Press t to change one setting, or v to rerun both.", "good")
     if broken.manual_action_log:
         results = {outcome.variant: _describe_result(outcome) for outcome in (broken, fixed)}
         if len({*results.values()}) == 1:
             result = f"both {results[BROKEN]}"
         else:
             result = " and ".join(f"the {variant_name(variant)} run {text}" for variant, text in results.items())
-        return (
+        return Span(
             f"Applied to both runs: {join_names(broken.format_manual_actions())}. "
             f"Result: {result}. "
             "Press b or c to use the original faults.",
@@ -75,14 +74,14 @@ def _describe_pair(view: IncidentView, broken: Outcome, fixed: Outcome) -> Sente
 
 def _describe_single_run(
     view: IncidentView, incident: IncidentDetails, outcome: Outcome, selected_setting: str
-) -> Sentence:
+) -> Span:
     """Describe one run's result and suggest the next key to press."""
     if outcome.verdict == "VACUOUS":
         return _explain_inconclusive(view.runs[outcome.variant], outcome)
     if outcome.verdict == "ERROR":
-        return f"The run ended without a verdict: {outcome.error}", "bad"
+        return Span(f"The run ended without a verdict: {outcome.error}", "bad")
     if outcome.manual_action_log:
-        return _describe_manual_run(incident, view.runs[outcome.variant], outcome), "warn"
+        return Span(_describe_manual_run(incident, view.runs[outcome.variant], outcome), "warn")
     if modified := _describe_changed_settings(incident, outcome):
         is_part_of_fix = outcome.variant == BROKEN and selected_setting in {
             assignment.partition("=")[0] for assignment in incident.missing_fix_settings(outcome)
@@ -92,21 +91,23 @@ def _describe_single_run(
             if is_part_of_fix
             else "Press S and ↓ to select a setting. Press v to run both."
         )
-        return f"{_describe_changed_run(view, incident, outcome, modified)} {next_keys}", "text"
+        return Span(f"{_describe_changed_run(view, incident, outcome, modified)} {next_keys}", "text")
     rules = join_names(_violated_rules(view.runs[outcome.variant], outcome), 3)
     result = f"{_describe_result(outcome)}{f': {rules}' if rules else ''}"
-    return f"The {variant_name(outcome.variant)} run {result}. Press v to run both variants with the same seed.", "text"
+    return Span(
+        f"The {variant_name(outcome.variant)} run {result}. Press v to run both variants with the same seed.", "text"
+    )
 
 
-def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> Sentence | None:
+def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> Span | None:
     """Explain an unexpected result of the fixed run, or return None if describing the broken run is enough."""
     if (broken.verdict, fixed.verdict) == ("FAIL", "VACUOUS"):
         message, style = _explain_inconclusive(view.runs[FIXED], fixed)
-        return f"Fixed run: {message[0].lower()}{message[1:]}", style
+        return Span(f"Fixed run: {message[0].lower()}{message[1:]}", style)
     if fixed.verdict == "FAIL":
         failed = f"The fixed run {'also ' if broken.verdict == 'FAIL' else ''}{_describe_result(fixed)}"
         cause = fixed.describe_stall() or "this machine may be overloaded"
-        return f"{failed}, which is unexpected: {cause}. Press v to rerun both.", "warn"
+        return Span(f"{failed}, which is unexpected: {cause}. Press v to rerun both.", "warn")
     return None
 
 
@@ -181,7 +182,7 @@ def _describe_missing_settings(incident: IncidentDetails, outcome: Outcome) -> s
     return f" The fixed variant also sets {join_names(other_settings, 3)}." if other_settings else ""
 
 
-def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
+def _explain_inconclusive(run: RunView, outcome: Outcome) -> Span:
     """Explain why a run is inconclusive."""
     if run.answers and set(run.answers) == {NO_FAULT} and outcome.violations.count:
         impact = (
@@ -189,16 +190,16 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             f"{join_names(_violated_rules(run, outcome), 3)}"
         )
         explanation = "For a verdict, press v to run both variants with the fault."
-        return f"You skipped the fault, and {impact}. {explanation}", "warn"
+        return Span(f"You skipped the fault, and {impact}. {explanation}", "warn")
     if run.answers and set(run.answers) == {NO_FAULT}:
-        return (
+        return Span(
             "You skipped the fault, and the run had no violations. Press v to run both variants with the fault.",
             "text",
         )
     if outcome.stall is not None and outcome.stall.explains_verdict:
-        return f"Inconclusive: {outcome.stall.description}. Press v to retry with more time.", "warn"
+        return Span(f"Inconclusive: {outcome.stall.description}. Press v to retry with more time.", "warn")
     if run.timed_out:
-        return (
+        return Span(
             "Inconclusive: the run timed out because this machine is busy. Press v to retry with more time.",
             "warn",
         )
@@ -211,9 +212,9 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             if unfinished
             else f"the run {_describe_result(outcome)}"
         )
-        return f"{fault_summary}. Result: {result}. Press m to retry.", "text"
+        return Span(f"{fault_summary}. Result: {result}. Press m to retry.", "text")
     rerun_hint = "" if outcome.manual_action_log else " Press v to retry."
-    return f"The run is inconclusive. Conditions not met: {unmet}.{rerun_hint}", "warn"
+    return Span(f"The run is inconclusive. Conditions not met: {unmet}.{rerun_hint}", "warn")
 
 
 def _describe_result(outcome: Outcome) -> str:

@@ -128,12 +128,12 @@ def _lay_out(height: int, footer_rows: int) -> _Layout:
 
 def _draw_labels(canvas: Canvas, axis: TimeAxis, y: int, label: Span, value: Span) -> None:
     """Write a row's name left of the time axis, and its current value on the right."""
-    canvas.put(axis.left_x - 1 - len(label[0]), y, *label)
+    canvas.put(axis.left_x - 1 - len(label.text), y, *label)
     canvas.put(axis.left_x + axis.column_count + 1, y, *value)
 
 
 def _draw_heartbeats(canvas: Canvas, axis: TimeAxis, y: int, history: PairHistory) -> None:
-    _draw_labels(canvas, axis, y, ("heartbeats", "text"), (f"~{duration(history.samples[-1].mean_us)}", "dim"))
+    _draw_labels(canvas, axis, y, Span("heartbeats", "text"), Span(f"~{duration(history.samples[-1].mean_us)}", "dim"))
     for sample in history.samples:
         for arrival_us in sample.arrivals_us:
             for column in axis.columns_between(arrival_us, arrival_us):
@@ -145,7 +145,7 @@ def _draw_peer_state(
 ) -> None:
     """Draw the peer's outages as bars, and shade the plot above them."""
     y = layout.peer_state_row
-    _draw_labels(canvas, axis, y, (f"{pair.peer} state", "text"), ("limit:", "dim"))  # heads the lanes' values
+    _draw_labels(canvas, axis, y, Span(f"{pair.peer} state", "text"), Span("limit:", "dim"))  # heads the lanes' values
     for column in axis.columns_between(history.samples[0].lab_us, now_us):
         canvas.put(axis.left_x + column, y, "─", "line")
     for outage in history.peer_outages:
@@ -174,7 +174,7 @@ def _draw_lane(
     style = f"detector.{detector}"
     label = f"*{detector}" if detector == sample.tuning.detector else detector
     limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
-    _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
+    _draw_labels(canvas, axis, y, Span(label, f"{style}+bold"), Span(duration(limit_us), style))
     # A gap between heartbeats gets a thin line if any detector suspected the peer in it, or if the peer had an outage.
     notable_silences = [silence for silence in history.silences if is_notable_silence(history, silence)]
     for silence in notable_silences:
@@ -242,7 +242,7 @@ def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, held_us: Mi
     label_row = y + layout.has_captions
     tick = "+" if ascii else "┬"
     canvas.put(axis.left_x, y, "─" * (axis.column_count - 1) + tick, "line")
-    _draw_labels(canvas, axis, label_row, ("lab time", "axis"), ("", ""))
+    _draw_labels(canvas, axis, label_row, Span("lab time", "axis"), Span(""))
     end = f" {duration(held_us)} ago" if held_us else " now"
     canvas.put(axis.left_x + axis.column_count - 3, label_row, end, "warn" if held_us else "axis")
     step_us = next(
@@ -262,68 +262,72 @@ def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, held_us: Mi
 def _render_heading(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample, width: int) -> Row:
     """Return the heading: the two nodes, the keys that change them, and whether the observer suspects the peer."""
     left: list[Span] = [
-        (" observer ", "dim"),
+        Span(" observer ", "dim"),
         render_name(ui, pair.observer, "title"),
-        (" < >", "key"),
-        ("   peer ", "dim"),
+        Span(" < >", "key"),
+        Span("   peer ", "dim"),
         render_name(ui, pair.peer, "title"),
-        (" ↑ ↓", "key"),
+        Span(" ↑ ↓", "key"),
     ]
     if ui.presenting:  # as in a talk, where these keys do nothing
-        left = [(text, style) for text, style in left if style != "key"]
+        left = [Span(text, style) for text, style in left if style != "key"]
     else:
-        left += [("   a", "key"), (" auto", "dim")] if ui.mode_state(LabState).observer_node else [("   (auto)", "dim")]
+        left += (
+            [Span("   a", "key"), Span(" auto", "dim")]
+            if ui.mode_state(LabState).observer_node
+            else [Span("   (auto)", "dim")]
+        )
     verdict, details = _verdict_spans(view, ui, pair, sample)
     while details and width_of([*left, *details, verdict]) + 3 > width:
         details.pop()
-    return (*left, (" " * max(1, width - width_of([*left, *details, verdict]) - 1), ""), *details, verdict)
+    return (*left, Span(" " * max(1, width - width_of([*left, *details, verdict]) - 1)), *details, verdict)
 
 
 def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample) -> tuple[Span, list[Span]]:
     """Return a label that says whether the observer suspects the peer, and details such as φ, most important first."""
     process = view.nodes[pair.observer].process
     if process != "up":
-        return (f"{pair.observer} is {process}", "warn"), []
+        return Span(f"{pair.observer} is {process}", "warn"), []
     if is_outdated(view, pair, sample):
-        return (f"{pair.observer} has restarted", "warn"), []
-    verdict = ("not suspected", "good") if sample.alive else (" SUSPECTED ", "badge.bad")
+        return Span(f"{pair.observer} has restarted", "warn"), []
+    verdict = Span("not suspected", "good") if sample.alive else Span(" SUSPECTED ", "badge.bad")
     if sample.silence_us == NO_HEARTBEAT:
-        return verdict, [("no heartbeat yet  ", "dim")]
+        return verdict, [Span("no heartbeat yet  ", "dim")]
     return verdict, [
-        (f"{'phi' if ui.ascii else 'φ'} {format_phi(sample.phi_tenths):<3}  ", "title"),
-        (f"{describe_current_silence(view, pair.observer, sample):<13}  ", "dim"),
+        Span(f"{'phi' if ui.ascii else 'φ'} {format_phi(sample.phi_tenths):<3}  ", "title"),
+        Span(f"{describe_current_silence(view, pair.observer, sample):<13}  ", "dim"),
     ]
 
 
 def _render_legend(ui: UiState, pair: NodePair, width: int) -> Row:
     """Return the legend entries that fit, the most important first."""
     entries: list[Row] = [
-        (("#" if ui.ascii else "█", "bad"), (" suspects", "dim")),
-        (("┄", "text"), (" tolerates", "dim")),
-        (("*", "text"), (" decides", "dim")),
-        (("limit:", "text"), (" silence allowed", "dim")),
-        (("•", "text"), (f" heartbeat of {pair.peer}", "dim")),
-        (("~", "text"), (" mean interval", "dim")),
+        (Span("#" if ui.ascii else "█", "bad"), Span(" suspects", "dim")),
+        (Span("┄", "text"), Span(" tolerates", "dim")),
+        (Span("*", "text"), Span(" decides", "dim")),
+        (Span("limit:", "text"), Span(" silence allowed", "dim")),
+        (Span("•", "text"), Span(f" heartbeat of {pair.peer}", "dim")),
+        (Span("~", "text"), Span(" mean interval", "dim")),
     ]
-    spans: list[Span] = [(" ", "")]
+    spans: list[Span] = [Span(" ")]
     for entry in entries:
         if width_of(spans) + width_of(entry) < width:
-            spans += [*entry, ("   ", "")]
+            spans += [*entry, Span("   ")]
     return tuple(spans[:-1])
 
 
 def _render_settings(ui: UiState, tuning: Tuning, width: int) -> Row:
     """Return the observer's detector settings. If there is room, start with the key that changes them."""
     fields = ("detector", "threshold", "acceptable-pause", "timeout", "fanout", "interval")
-    key: list[Span] = [] if ui.observer or ui.presenting else [(" s", "key"), (" tune: ", "dim")]
+    key: list[Span] = [] if ui.observer or ui.presenting else [Span(" s", "key"), Span(" tune: ", "dim")]
     spans: list[Span] = []
     # A narrow row omits the detector, which the lanes already mark, then the key, and then the last settings.
     for prefix, names in ((key, fields), (key, fields[1:]), ([], fields[1:]), ([], fields[1:-1]), ([], fields[1:-2])):
         spans = [*prefix]
         for field in names:
             spans += [
-                (f"{'  ' if len(spans) > len(prefix) else ' '}{field} ", "dim"),
-                (tuning.format_value(field), "text"),
+                Span(f"{'  ' if len(spans) > len(prefix) else ' '}{field} ", "dim"),
+                Span(tuning.format_value(field), "text"),
             ]
         if width_of(spans) <= width:
             break

@@ -43,7 +43,7 @@ from tui.modes.lab.panes.detector.window import select_window
 from tui.modes.lab.panes.hints import ADVICE_STEPS, HEAL, build_hints
 from tui.modes.lab.panes.suspicion import name_phi
 from tui.modes.lab.state import is_phi_chart_shown
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import duration
 from tui.widgets.narration import fits_narration
 
@@ -68,7 +68,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     hints = build_hints((HEAL,), view, ui) if has_active_cause(view, reading) else []
     sentences, style = explain_reading(view, reading)
     text = _join_sentences_that_fit(sentences, ui, width, height)
-    return narrator.render_sentence((text, style), hints, view, ui, width, height)
+    return narrator.render_sentence(Span(text, style), hints, view, ui, width, height)
 
 
 def _join_sentences_that_fit(sentences: Sequence[str], ui: UiState, width: int, height: int) -> str:
@@ -94,7 +94,7 @@ def _is_about_pause(view: ClusterView, reading: Reading, advice: Advice) -> bool
 
 def _render_advice(advice: Advice, view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     hints = build_hints(ADVICE_STEPS, view, ui)
-    return narrator.render_sentence((advice.describe(), "accent"), hints, view, ui, width, height)
+    return narrator.render_sentence(Span(advice.describe(), "accent"), hints, view, ui, width, height)
 
 
 def _narrate_chart(view: ClusterView, ui: UiState, pair: NodePair, width: int, height: int) -> list[Row]:
@@ -109,7 +109,7 @@ def _narrate_chart(view: ClusterView, ui: UiState, pair: NodePair, width: int, h
     if advice is not None and advice.node == pair.peer and silence.start_us < lab_us(view, advice.pause.ended_us):
         return _render_advice(advice, view, ui, width, height)
     return narrator.render_sentence(
-        (describe_silence(view, history, pair, silence), "warn"), (), view, ui, width, height
+        Span(describe_silence(view, history, pair, silence), "warn"), (), view, ui, width, height
     )
 
 

@@ -30,10 +30,10 @@ _NAME_WIDTH = 5
 _STATUS_WIDTH = 48  # the silence, φ and the longest opinion
 _STRIP_WIDTH_MIN = 8
 _TRUTHS = {
-    SuspicionCause.CRASHED: (" ✓ crashed", "text"),
-    SuspicionCause.PARTITIONED: (" ✓ unreachable", "text"),
-    SuspicionCause.PAUSED: (" ✗ only paused", "warn"),
-    SuspicionCause.FALSE: (" ✗ false alarm", "warn"),
+    SuspicionCause.CRASHED: Span(" ✓ crashed", "text"),
+    SuspicionCause.PARTITIONED: Span(" ✓ unreachable", "text"),
+    SuspicionCause.PAUSED: Span(" ✗ only paused", "warn"),
+    SuspicionCause.FALSE: Span(" ✗ false alarm", "warn"),
 }
 
 
@@ -77,23 +77,23 @@ def _choose_peers(view: ClusterView, ui: UiState, pair: NodePair, peers: Sequenc
 def _render_row_name(ui: UiState, peer: NodeId, *, is_explained: bool) -> Row:
     cursor = find_cursor(ui, peer)
     style = cursor.style_name("title" if is_explained else "text")
-    return cursor.margin, (peer, style), (" " * (_NAME_WIDTH - 1 - len(peer)), "")
+    return cursor.margin, Span(peer, style), Span(" " * (_NAME_WIDTH - 1 - len(peer)))
 
 
 def _render_title(ui: UiState, observer: NodeId, span_s: int, width: int) -> Row:
-    title = (("HEARTBEATS AT ", "heading"), render_name(ui, observer, "heading"), (f"  last {span_s} s", "dim"))
+    title = (Span("HEARTBEATS AT ", "heading"), render_name(ui, observer, "heading"), Span(f"  last {span_s} s", "dim"))
     peer_keys = "[ ]" if is_in_debugger(ui) else "↑↓"
-    keys: Row = ((peer_keys, "key"), (" peer  ", "dim"), ("< >", "key"), (" observer", "dim"))
+    keys: Row = (Span(peer_keys, "key"), Span(" peer  ", "dim"), Span("< >", "key"), Span(" observer", "dim"))
     if ui.mode_state(LabState).observer_node:
-        return render_rule(title, width, (*keys, ("  a", "key"), (" auto", "dim")), keys)
+        return render_rule(title, width, (*keys, Span("  a", "key"), Span(" auto", "dim")), keys)
     return render_rule(title, width, keys)
 
 
 def _render_observer_outages(view: ClusterView, observer: NodeId, axis: TimeAxis) -> list[Span]:
-    cells = [(" ", "")] * axis.column_count
+    cells = [Span(" ")] * axis.column_count
     for outage in process_outages(view, observer):
         for column in axis.columns_between(lab_us(view, outage.began_us), lab_us(view, outage.ended_us or view.now_us)):
-            cells[column] = ("╱", "nodata")
+            cells[column] = Span("╱", "nodata")
     return cells
 
 
@@ -104,14 +104,14 @@ def _render_strip(samples: Sequence[PeerSample], axis: TimeAxis, background: Seq
     for sample in samples:
         for arrival_us in sample.arrivals_us:
             if 0 <= (column := axis.column_at(arrival_us)) < axis.column_count:
-                cells[column] = ("•", "good")
+                cells[column] = Span("•", "good")
         if not sample.alive:
             overdue_us = max(0, sample.silence_us - sample.limit_us())
             suspected += axis.columns_between(max(previous_us, sample.lab_us - overdue_us), sample.lab_us)
         previous_us = sample.lab_us
     for column in suspected:
         if background[column][0] == " ":  # an observer that is not running has no opinion
-            cells[column] = ("■", "bad")
+            cells[column] = Span("■", "bad")
     return merge_spans(cells)
 
 
@@ -119,9 +119,9 @@ def _render_status(view: ClusterView, ui: UiState, pair: NodePair) -> Row:
     sample = latest_sample(view, *pair)
     process = view.nodes[pair.observer].process
     if process != "up":
-        return ((f" not judged: {pair.observer} is {process}", "dim"),)
+        return (Span(f" not judged: {pair.observer} is {process}", "dim"),)
     if sample is None or is_outdated(view, pair, sample):
-        return ((" not monitored yet", "dim"),)
+        return (Span(" not monitored yet", "dim"),)
     silence = ""
     level = ""
     if sample.silence_us == NO_HEARTBEAT:
@@ -130,30 +130,35 @@ def _render_status(view: ClusterView, ui: UiState, pair: NodePair) -> Row:
         silence = describe_current_silence(view, pair.observer, sample)
     if sample.tuning.detector != "timeout":
         level = f"{name_phi(ascii=ui.ascii)} {format_phi(sample.phi_tenths)}"
-    return ((f" {silence:<15}{level:<8}", "text" if silence else "dim"), *_render_opinion(view, pair, sample))
+    return (Span(f" {silence:<15}{level:<8}", "text" if silence else "dim"), *_render_opinion(view, pair, sample))
 
 
 def _render_opinion(view: ClusterView, pair: NodePair, sample: PeerSample) -> Row:
     present = find_present_truth(view, *pair)
     if not sample.alive:
         if not present.outages and list_present_causes(view, pair, sample):
-            return (("SUSPECTED", "bad"), (" but is back", "text"))
-        return (("SUSPECTED", "bad"), _TRUTHS[present.cause])
+            return (Span("SUSPECTED", "bad"), Span(" but is back", "text"))
+        return (Span("SUSPECTED", "bad"), _TRUTHS[present.cause])
     if is_suspended(view, pair, sample):
-        return (("detection suspended", "warn"),)
+        return (Span("detection suspended", "warn"),)
     if sample.silence_us == NO_HEARTBEAT:
-        return (("startup grace period", "warn"),)
+        return (Span("startup grace period", "warn"),)
     if present.outages:
-        return ((f"trusted, but {present.cause}", "warn"),)
-    return (("trusted", "dim"),)
+        return (Span(f"trusted, but {present.cause}", "warn"),)
+    return (Span("trusted", "dim"),)
 
 
 def _summarize_hidden(view: ClusterView, observer: NodeId, hidden: set[NodeId]) -> Row:
     node = view.nodes[observer]
-    more = (f" and {len(hidden)} more", "dim")
+    more = Span(f" and {len(hidden)} more", "dim")
     if node.state is None or node.process != "up":
         return (more,)
     suspected = sorted_by_number(hidden.intersection(convicted_peers(node.state)))
     if not suspected:
-        return (more, (", all trusted", "dim"))
-    return (more, (", of which ", "dim"), (f"{len(suspected)} SUSPECTED", "bad"), (f": {join_names(suspected)}", "dim"))
+        return (more, Span(", all trusted", "dim"))
+    return (
+        more,
+        Span(", of which ", "dim"),
+        Span(f"{len(suspected)} SUSPECTED", "bad"),
+        Span(f": {join_names(suspected)}", "dim"),
+    )

@@ -19,7 +19,7 @@ from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.detector.plot import TimeAxis, draw_column
 from tui.modes.lab.panes.detector.reading import choose_phi_detector, list_disturbances
 from tui.modes.lab.panes.suspicion import name_phi
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import fit
@@ -58,11 +58,11 @@ def render_learning(view: ClusterView, ui: UiState, pair: NodePair, width: int, 
     _draw_disturbances(canvas, axis, view, pair, now_us)
     _draw_tally(canvas, chart_width + 2, view, ui, choose_phi_detector(samples[-1].tuning))
     title = (
-        ("SILENCE ALLOWED", "heading"),
-        (f"  by {pair.observer} for {pair.peer}, last {span_us // SECOND} s", "dim"),
+        Span("SILENCE ALLOWED", "heading"),
+        Span(f"  by {pair.observer} for {pair.peer}, last {span_us // SECOND} s", "dim"),
     )
-    tally_title = (("─ ", "frame"), ("ALARMS", "heading"), (" all nodes", "dim"))
-    columns = ((f"{name_phi(ascii=ui.ascii):>5}", style_of("akka")), (f"{'timeout':>9}", style_of("timeout")))
+    tally_title = (Span("─ ", "frame"), Span("ALARMS", "heading"), Span(" all nodes", "dim"))
+    columns = (Span(f"{name_phi(ascii=ui.ascii):>5}", style_of("akka")), Span(f"{'timeout':>9}", style_of("timeout")))
     return [(*render_rule(title, chart_width), *tally_title, *columns), *canvas.to_rows()]
 
 

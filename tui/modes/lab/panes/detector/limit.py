@@ -33,7 +33,7 @@ from tui.modes.lab.panes.detector.reading import (
 from tui.modes.lab.panes.detector.silences import list_gaps_us
 from tui.modes.lab.panes.suspicion import format_phi, name_phi
 from tui.modes.lab.state import is_in_debugger
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import duration
@@ -99,15 +99,15 @@ def _render_title(view: ClusterView, ui: UiState, reading: Reading, width: int) 
     if _is_past(view, reading):
         verb = "SUSPECTED" if reading.is_suspected else "TRUSTED"
         when = f"  {describe_age(view, reading)}"
-    title = ((f"WHY {observer} {verb} {peer}", "heading"), (when, "warn"))
-    caption = ("time since last heartbeat →", "dim")
+    title = (Span(f"WHY {observer} {verb} {peer}", "heading"), Span(when, "warn"))
+    caption = Span("time since last heartbeat →", "dim")
     for fault in view.plan.nodes:
         if fault.node == observer and fault.drift != 1:  # the silence then differs from the age of its cause
-            caption = (f"{observer}'s clock runs at {fault.drift:g}× →", "warn")
+            caption = Span(f"{observer}'s clock runs at {fault.drift:g}× →", "warn")
     if is_in_debugger(ui):
         return render_rule(title, width, (caption,))
-    key: Row = (("tab", "key"), (" more charts", "dim"))
-    return render_rule(title, width, (caption, ("  ", ""), *key), key)
+    key: Row = (Span("tab", "key"), Span(" more charts", "dim"))
+    return render_rule(title, width, (caption, Span("  "), *key), key)
 
 
 def _draw_phi(canvas: Canvas, axis: TimeAxis, view: ClusterView, ui: UiState, reading: Reading, row_count: int) -> None:
@@ -239,28 +239,28 @@ def _draw_lane(canvas: Canvas, axis: TimeAxis, ui: UiState, y: int, reading: Rea
     canvas.put(limit_x, y, "┃", style)
 
 
-def _describe_result(view: ClusterView, reading: Reading, detector: str) -> tuple[str, str]:
+def _describe_result(view: ClusterView, reading: Reading, detector: str) -> Span:
     sample = reading.sample
     is_active = detector == sample.tuning.detector
     if reading.silence_us == NO_HEARTBEAT:
         if not is_active:
-            return "", ""
+            return Span("")
         if reading.is_suspected:
-            return "SUSPECTED", "bad"
-        return f"suspects in {duration(find_countdown_us(view, reading.pair))}", "warn"
+            return Span("SUSPECTED", "bad")
+        return Span(f"suspects in {duration(find_countdown_us(view, reading.pair))}", "warn")
     if detector in reading.suspected_after_us:
         after_us = reading.suspected_after_us[detector]
         if is_active:
-            return f"SUSPECTED at {format_precise_duration(after_us)}", "bad"
-        return f"would suspect: {duration(after_us)}", "text"
+            return Span(f"SUSPECTED at {format_precise_duration(after_us)}", "bad")
+        return Span(f"would suspect: {duration(after_us)}", "text")
     if reading.ended_us:
-        return "tolerated it" if is_active else "would tolerate it", "text"
+        return Span("tolerated it" if is_active else "would tolerate it", "text")
     left_us = sample.limit_us(detector) - reading.silence_us
     if left_us > 0 and is_active and is_late(sample):
-        return f"suspects in {duration(left_us)}", "warn"
+        return Span(f"suspects in {duration(left_us)}", "warn")
     if left_us > 0:
-        return f"{duration(left_us)} left", "dim"
-    return "suspended" if is_suspended(view, reading.pair, sample) else "limit reached", "warn"
+        return Span(f"{duration(left_us)} left", "dim")
+    return Span("suspended" if is_suspended(view, reading.pair, sample) else "limit reached", "warn")
 
 
 def _render_formula(sample: PeerSample) -> Row:
@@ -268,15 +268,15 @@ def _render_formula(sample: PeerSample) -> Row:
     tuning = sample.tuning
     limit_ms = round_to_ms(sample.limit_us())
     mean_ms = sample.mean_us // MS
-    total = (f"{limit_ms} ms", f"{style_of(tuning.detector)}+bold")
-    start: Row = ((" limit".ljust(_LABEL_WIDTH), "dim"), total)
+    total = Span(f"{limit_ms} ms", f"{style_of(tuning.detector)}+bold")
+    start: Row = (Span(" limit".ljust(_LABEL_WIDTH), "dim"), total)
     if tuning.detector == "timeout":
-        return (*start, (", whatever the gaps: the fixed timeout decides", "text"))
-    usual: Row = (*start, (" = ", "text"), (f"{mean_ms} usual gap", "good"))
+        return (*start, Span(", whatever the gaps: the fixed timeout decides", "text"))
+    usual: Row = (*start, Span(" = ", "text"), Span(f"{mean_ms} usual gap", "good"))
     if tuning.detector == "cassandra":
         factor = sample.limit_us() / max(1, sample.mean_us)
-        return (*usual, (f" × {factor:.1f}, for a threshold of {tuning.threshold:g}", "text"))
+        return (*usual, Span(f" × {factor:.1f}, for a threshold of {tuning.threshold:g}", "text"))
     pause_ms = tuning.acceptable_pause_us // MS
     jitter_ms = limit_ms - mean_ms - pause_ms
     sign = "-" if jitter_ms < 0 else "+"  # a threshold below 0.3 is reached before the mean
-    return (*usual, (f" + {pause_ms} acceptable pause {sign} {abs(jitter_ms)} for jitter", "text"))
+    return (*usual, Span(f" + {pause_ms} acceptable pause {sign} {abs(jitter_ms)} for jitter", "text"))

@@ -17,4 +17,4 @@ def render_name(ui: UiState, node: NodeId, style: str) -> Span:
     """Return the name within a heading, after its pointer or mark if it has one."""
     cursor = find_cursor(ui, node)
     glyph, _ = cursor.margin
-    return f"{glyph}{node}".lstrip(), cursor.style_name(style)
+    return Span(f"{glyph}{node}".lstrip(), cursor.style_name(style))

@@ -19,7 +19,7 @@ from tui.state import Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import format_clock, merge_spans
 
-SPAN_CELLS = {Level.HEALTHY: ("━", "text"), Level.DEGRADED: ("▒", "warn"), Level.OUTAGE: ("█", "bad")}
+SPAN_CELLS = {Level.HEALTHY: Span("━", "text"), Level.DEGRADED: Span("▒", "warn"), Level.OUTAGE: Span("█", "bad")}
 _RATE_STYLES = {Level.HEALTHY: "good", Level.DEGRADED: "warn", Level.OUTAGE: "bad"}
 _LEAD_US: Micros = 3 * SECOND  # shows the usual rate before the first fault
 _TAIL_US: Micros = 30 * SECOND  # the axis then stops, so that a long calm does not squeeze the faults into one cell
@@ -83,21 +83,21 @@ class Chart:
             longer = text.ljust(self._find_column(at_us)) + f"╷{self._format_time(at_us)}"
             if len(longer) <= self._width:
                 text = longer
-        return [(text, "axis")]
+        return [Span(text, "axis")]
 
     def draw_span(self, fault: Fault) -> list[Span]:
         """Draw when the fault was in place, and how the clients fared meanwhile."""
         first = self._find_column(min(self._view.now_us, fault.start.at_us))
         last = self._find_column(min(self._view.now_us, self._find_end_us(fault)))
         if last < 0:
-            return [(f"◀ at {self._format_time(fault.start.at_us)}", "dim")]
+            return [Span(f"◀ at {self._format_time(fault.start.at_us)}", "dim")]
         if first >= self._width:
-            return [(f"at {self._format_time(fault.start.at_us)} ▶".rjust(self._width), "dim")]
+            return [Span(f"at {self._format_time(fault.start.at_us)} ▶".rjust(self._width), "dim")]
         harm = self._view.impact.tallies.get(fault.id, Tally()).total
-        cells: list[Span] = [(" " * first, "")]
+        cells: list[Span] = [Span(" " * first)]
         for cell in self._cells[max(0, first) : last + 1]:
             if is_schedule(fault.start):
-                cells.append(("┄", "dim"))
+                cells.append(Span("┄", "dim"))
             elif cell is None or not harm.cost_us:  # a wide cell can also hold the harm of a neighbor
                 cells.append(SPAN_CELLS[Level.HEALTHY])
             else:
@@ -106,7 +106,7 @@ class Chart:
         if harm.cost_us and not is_marked and 0 <= first <= last < self._width:  # it was reported after the end
             cells[-1] = SPAN_CELLS[classify_harm(harm)]
         if fault.end is None:
-            cells.append(("▶", "text"))
+            cells.append(Span("▶", "text"))
         return merge_spans(cells)
 
     def draw_leaders(self, *, ascii: bool) -> list[Span]:
@@ -130,7 +130,7 @@ class Chart:
                 filled = max(1, round(steps * height * cell.rate / (self.peak_rate or 1)))
                 style = _RATE_STYLES[cell.level]
             for row in reversed(drawn):
-                row.append((bars[min(steps, filled)], style))
+                row.append(Span(bars[min(steps, filled)], style))
                 filled = max(0, filled - steps)
         intervals = self._view.impact.intervals
         if len(intervals) == INTERVALS_MAX:

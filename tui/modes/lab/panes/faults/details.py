@@ -20,19 +20,19 @@ from tui.modes.lab.panes.faults.wording import (
     summarize_harm,
 )
 from tui.modes.lab.panes.story import draw_entries
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import count, duration, wrap_to_rows
 
 
 def draw_details(view: ClusterView, ui: UiState, fault: Fault, width: int, height: int) -> list[Row]:
-    title: Row = ((f"#{fault.id} {name_fault(view, fault).fitted(width // 2)}", "title"),)
+    title: Row = (Span(f"#{fault.id} {name_fault(view, fault).fitted(width // 2)}", "title"),)
     status = _describe_status(view, fault)
-    captions: list[Row] = [((status, "dim"),)]
+    captions: list[Row] = [(Span(status, "dim"),)]
     if fault.start.by and not ui.presenting and _has_several_senders(view):
         sender = mask_controls(fault.start.by)
-        captions[:0] = [((f"{status}, {words} {sender}", "dim"),) for words in ("injected by", "sent by")]
-    drawn: list[Row] = [((" ", ""), *render_rule(title, width - 2, *captions))]
+        captions[:0] = [(Span(f"{status}, {words} {sender}", "dim"),) for words in ("injected by", "sent by")]
+    drawn: list[Row] = [(Span(" "), *render_rule(title, width - 2, *captions))]
     drawn += _draw_harm(view, fault, width)
     notes = _list_notes(view, fault)
     drawn += draw_entries(view, list_entries(view, fault), width, height - len(drawn) - bool(notes))
@@ -60,13 +60,13 @@ def _draw_harm(view: ClusterView, fault: Fault, width: int) -> list[Row]:
     tally = view.impact.tallies.get(fault.id, Tally())
     is_measured = tally.healthy_us and view.impact.meter.reading.source is Source.WORKLOAD
     if is_measured and not tally.total.cost_us and not is_too_new(view, fault):
-        return [((" Clients: ", "dim"), ("requests kept succeeding", "good"))]
+        return [(Span(" Clients: ", "dim"), Span("requests kept succeeding", "good"))]
     if not tally.total.cost_us:
         return []
     text = describe_harm(view, tally.total)
     drawn = wrap_to_rows(text, width - 1, summarize_harm(tally.total).style, " Clients: ", lines_max=2)
     if tally.partners:
-        drawn.append(((" Overlap: ", "dim"), (describe_overlap(tally), "")))
+        drawn.append((Span(" Overlap: ", "dim"), Span(describe_overlap(tally))))
     return drawn
 
 

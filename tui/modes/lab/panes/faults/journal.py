@@ -11,7 +11,7 @@ from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_groups, selected_index
 from tui.modes.lab.panes.reporters import label_reporters, list_unnamed_reporters, measure_label_width
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, width_of, wrap_to_rows
 
 LINES_PER_ENTRY_MAX = 3
@@ -29,7 +29,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     )
     if not body:
         placeholder = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
-        body = [((f" {placeholder}", "dim"),)]
+        body = [(Span(f" {placeholder}", "dim"),)]
     head = [_render_heading(view, ui, below, len(groups), width)] if heading else []
     return fit([*head, *body, *response], width, height, ascii=ui.ascii)
 
@@ -59,47 +59,50 @@ def _render_around_selection(
 
 def _truncate_first_entry(rows: list[Row], excess_rows: int) -> list[Row]:
     """Drop `excess_rows` rows from the end of the first entry, so that its time and node stay visible."""
-    entry = next((index for index, row in enumerate(rows[1:], 1) if row[0][0] == " "), len(rows))
+    entry = next((index for index, row in enumerate(rows[1:], 1) if row[0].text == " "), len(rows))
     if not excess_rows or entry <= excess_rows:
         return rows[excess_rows:]
     *kept, last = rows[: entry - excess_rows]
     text, style = last[-1]
-    return [*kept, (*last[:-1], (f"{text.rstrip()[:-1]}…", style)), *rows[entry:]]
+    return [*kept, (*last[:-1], Span(f"{text.rstrip()[:-1]}…", style)), *rows[entry:]]
 
 
 def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     """Highlight an entry and put the cursor in its left margin."""
     (_, *first), *others = entry
-    rows = [(("▸", ""), *first), *others]
-    return [tuple((text, f"{style}+selected" if style else "selected") for text, style in row) for row in rows]
+    rows = [(Span("▸"), *first), *others]
+    return [tuple(Span(text, f"{style}+selected" if style else "selected") for text, style in row) for row in rows]
 
 
 def _render_entry(view: ClusterView, group: LineGroup, width: int, node_width: int) -> list[Row]:
     lab_start_us = view.lab.at_us if view.lab is not None else 0
     style = KIND_STYLES.get(group.kind, "dim")
     prefix = f"{format_clock(group.first_us, lab_start_us)} {label_reporters(view, group) or '–':<{node_width}} "
-    edge = (" ", "")
+    edge = Span(" ")
     kind = f"{display_tag(group.kind):<8}"
     full_text = group.text + group.repeat_suffix
     available = width - 1 - len(prefix) - len(kind)
     if available < 20:
-        return [clip((edge, (prefix, "dim"), (kind, style), (full_text, "")), width)]
+        return [clip((edge, Span(prefix, "dim"), Span(kind, style), Span(full_text)), width)]
     names = list_unnamed_reporters(group)
     if len(full_text) + len(names) <= available:  # name the other nodes only if that needs no extra row
         full_text += names
     text = wrap_to_rows(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
-    first: Row = (edge, (prefix, "dim"), (kind, style), text[0][1])
+    first: Row = (edge, Span(prefix, "dim"), Span(kind, style), text[0][1])
     blank = " " * (1 + len(prefix) + len(kind))
-    return [first, *(((blank, ""), row[1]) for row in text[1:])]
+    return [first, *((Span(blank), row[1]) for row in text[1:])]
 
 
 def _render_heading(view: ClusterView, ui: UiState, entries_below: int, entry_count: int, width: int) -> Row:
     """Return the event count, shortened if necessary to leave room for the filter and the count of newer entries."""
     notices: Row = ()
     if ui.filter.split():
-        notices += ((f" · filter “{ui.filter}”", "warn"),)
+        notices += (Span(f" · filter “{ui.filter}”", "warn"),)
     if entries_below:
-        notices += ((f" · {count(entries_below, 'newer entry', 'newer entries')} below: ", "warn"), ("end", "key"))
+        notices += (
+            Span(f" · {count(entries_below, 'newer entry', 'newer entries')} below: ", "warn"),
+            Span("end", "key"),
+        )
     texts = [count(view.log_total, "event")]
     if view.log_total > len(view.log):
         kept = f"{texts[0]}, {format_number(len(view.log))} retained"
@@ -107,7 +110,11 @@ def _render_heading(view: ClusterView, ui: UiState, entries_below: int, entry_co
     if not ui.filter.split() and entry_count < len(view.log):
         texts.append(f"{texts[-1]}, similar events grouped")
     available = width - 1 - width_of(notices)
-    return (" ", ""), (next((text for text in reversed(texts) if len(text) <= available), texts[0]), "axis"), *notices
+    return (
+        Span(" "),
+        Span(next((text for text in reversed(texts) if len(text) <= available), texts[0]), "axis"),
+        *notices,
+    )
 
 
 def _render_last_response(view: ClusterView, width: int) -> list[Row]:

@@ -51,7 +51,7 @@ def draw_suspicions(view: ClusterView, chart: Chart, accuracy: Accuracy) -> tupl
     if not view.suspicion_history.periods:
         return "suspected", [], Label(("nobody",), "dim")
     name, glyph, style = _LOOKS[accuracy]
-    cells: list[Span] = [(" ", "")] * len(chart.find_columns(0, 0))
+    cells: list[Span] = [Span(" ")] * len(chart.find_columns(0, 0))
     forgotten = range(0)
     if accuracy in view.suspicion_history.forgotten_us:
         forgotten = chart.find_columns(0, view.suspicion_history.forgotten_us[accuracy])
@@ -62,7 +62,7 @@ def draw_suspicions(view: ClusterView, chart: Chart, accuracy: Accuracy) -> tupl
     for bar in bars:
         text = _label_bar(view, bar).ljust(len(bar.columns), glyph)
         for column, letter in zip(bar.columns, text, strict=True):
-            cells[column] = (letter, style)
+            cells[column] = Span(letter, style)
     if not bars:
         return name, merge_spans(cells), Label(("no longer known" if forgotten else "nobody in this period",), "dim")
     return name, merge_spans(cells), Label(_name_subjects(view, bars, is_partial=bool(forgotten)), style)

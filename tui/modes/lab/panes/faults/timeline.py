@@ -25,8 +25,15 @@ from tui.widgets.drawing.spans import clip, fit, format_number, pad, width_of, w
 
 _OTHER_FAULT = FaultDisplay("!", "!", "")  # such as `every` and `wipe`
 _INJECT_HINT: Row = (
-    (" Inject one: ", "dim"),
-    *(("p", "key"), (" partition, ", "dim"), ("g", "key"), (" pause, ", "dim"), ("x", "key"), (" crash.", "dim")),
+    Span(" Inject one: ", "dim"),
+    *(
+        Span("p", "key"),
+        Span(" partition, ", "dim"),
+        Span("g", "key"),
+        Span(" pause, ", "dim"),
+        Span("x", "key"),
+        Span(" crash.", "dim"),
+    ),
 )
 _WORST = " WORST "
 _NAME_WIDTH_MAX = 44
@@ -76,13 +83,13 @@ class _Timeline:
         chart = Chart(view, [self._faults[each] for each in nearby], chart_width, has_newest=has_newest)
 
         shown = sorted({*nearby, *pinned})
-        drawn = [self._join(self._draw_count(len(shown)), chart.draw_axis(), [("what followed", "axis")])]
+        drawn = [self._join(self._draw_count(len(shown)), chart.draw_axis(), [Span("what followed", "axis")])]
         drawn += [self._draw_fault(chart, self._faults[each]) for each in shown]
         if not shown:
             hint = () if self._ui.observer else _INJECT_HINT
-            drawn += [(), ((" No faults yet.", "title"), *hint), ()]
+            drawn += [(), (Span(" No faults yet.", "title"), *hint), ()]
         if view.leader_terms:
-            drawn.append(self._join([(" leader", "dim")], chart.draw_leaders(ascii=self._ui.ascii)))
+            drawn.append(self._join([Span(" leader", "dim")], chart.draw_leaders(ascii=self._ui.ascii)))
         drawn += [self._draw_suspicions(chart, accuracy) for accuracy in accuracies]
         drawn += self._draw_rate(chart, rate_height)
         if height - len(drawn) > details_height + 2:
@@ -117,16 +124,16 @@ class _Timeline:
     def _draw_count(self, shown: int) -> Row:
         total = max(self._view.faults_total, len(self._faults))
         if shown < total:
-            return (" ↑↓ ", "key"), (f"{shown} of {total:,} shown", "axis")
-        return ((" ↑↓ ", "key"), ("select", "axis")) if total > 1 else ()
+            return Span(" ↑↓ ", "key"), Span(f"{shown} of {total:,} shown", "axis")
+        return (Span(" ↑↓ ", "key"), Span("select", "axis")) if total > 1 else ()
 
     def _draw_fault(self, chart: Chart, fault: Fault) -> Row:
         display = FAULT_DISPLAYS.get(fault.start.kind, _OTHER_FAULT)
         glyph = display.ascii_glyph if self._ui.ascii else display.glyph
         cursor, style = ("▸", "title") if fault.id == self._selected else (" ", "")
         digits = len(str(max(self._faults)))
-        name = [(cursor, "selected"), (f"#{fault.id:<{digits}} ", "key"), (f"{glyph} ", display.style)]
-        name.append((name_fault(self._view, fault).fitted(self._chart_left - 1 - width_of(name)), style))
+        name = [Span(cursor, "selected"), Span(f"#{fault.id:<{digits}} ", "key"), Span(f"{glyph} ", display.style)]
+        name.append(Span(name_fault(self._view, fault).fitted(self._chart_left - 1 - width_of(name)), style))
         return self._join(name, chart.draw_span(fault), self._draw_outcome(fault))
 
     def _draw_outcome(self, fault: Fault) -> Row:
@@ -134,16 +141,16 @@ class _Timeline:
         outcome = summarize_outcome(self._view, fault)
         # Faults that share the worst harm are not ranked, and one fault has no rival.
         if self._worst != [fault.id] or not has_rivals(self._view):
-            return ((outcome.fitted(width), outcome.style),)
+            return (Span(outcome.fitted(width), outcome.style),)
         text = outcome.wordings[0]
         if len(text + _WORST) < width:
-            return (f"{text} ", outcome.style), (_WORST, "badge.bad")
-        return ((outcome.fitted(width), "badge.bad"),)
+            return Span(f"{text} ", outcome.style), Span(_WORST, "badge.bad")
+        return (Span(outcome.fitted(width), "badge.bad"),)
 
     def _draw_suspicions(self, chart: Chart, accuracy: Accuracy) -> Row:
         name, bar, subjects = draw_suspicions(self._view, chart, accuracy)
         summary = subjects.fitted(self._width - self._outcome_left)
-        return self._join([(f" {name}", "dim")], bar, [(summary, subjects.style)])
+        return self._join([Span(f" {name}", "dim")], bar, [Span(summary, subjects.style)])
 
     def _draw_rate(self, chart: Chart, height: int) -> list[Row]:
         impact = self._view.impact
@@ -152,5 +159,5 @@ class _Timeline:
         scale = f"peak {format_number(round(chart.peak_rate))}/s" if chart.peak_rate else "none measured"
         if chart.has_only_outages:
             scale = "outages throughout"
-        first = self._join([(name, "dim")], bars[0], [(scale, "dim")])
+        first = self._join([Span(name, "dim")], bars[0], [Span(scale, "dim")])
         return [first, *(self._join((), row) for row in bars[1:])]

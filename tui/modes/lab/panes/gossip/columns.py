@@ -74,7 +74,7 @@ def render_column_headings(layout: ColumnLayout, indent: int) -> list[list[Span]
         text = SIDE_SEPARATOR.join(
             "".join(align_in_column(node, COLUMN_WIDTH_MAX) for node in group) for group in layout.sides
         )
-        return [[(blank, ""), (text, "axis")]]
+        return [[Span(blank), Span(text, "axis")]]
     first_numbers = [[place[0][1:] for place in side] for side in nodes_by_column(layout)]
     tens = SIDE_SEPARATOR.join(
         "".join(align_in_column(_digit_at(number, 1), layout.column_width) for number in side) for side in first_numbers
@@ -82,7 +82,7 @@ def render_column_headings(layout: ColumnLayout, indent: int) -> list[list[Span]
     units = SIDE_SEPARATOR.join(
         "".join(align_in_column(_digit_at(number, 0), layout.column_width) for number in side) for side in first_numbers
     )
-    return [[(blank, ""), (tens, "axis")], [(blank, ""), (units, "axis")]]
+    return [[Span(blank), Span(tens, "axis")], [Span(blank), Span(units, "axis")]]
 
 
 def _digit_at(number: str, position_from_right: int) -> str:

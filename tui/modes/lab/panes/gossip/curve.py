@@ -16,7 +16,7 @@ from cluster.telemetry.reducers.freeze import lab_duration_us
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import select_rumour
 from tui.modes.lab.panes.gossip.epidemic import expect_delays
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import duration, fit
@@ -39,7 +39,9 @@ class _Burst(NamedTuple):
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the chart alone, for a talk."""
     rumour = select_rumour(view, ui)
-    lines = render_curve(view, measure_reach(view, rumour), width, height) if rumour else [((" No rumor yet.", "dim"),)]
+    lines = (
+        render_curve(view, measure_reach(view, rumour), width, height) if rumour else [(Span(" No rumor yet.", "dim"),)]
+    )
     return fit(lines, width, height, ascii=ui.ascii)
 
 
@@ -99,10 +101,10 @@ def _draw(
         held = 0
     canvas.put(columns.stop + 1, find_y(held), "withdrawn" if is_withdrawn else f"{held} of {node_count}", "title")
     canvas.put(columns.stop + 1, axis_y, "" if is_withdrawn else "now", "axis")
-    key: Row = (("━", "good"), (" actual  ┄ expected", "dim"))
+    key: Row = (Span("━", "good"), Span(" actual  ┄ expected", "dim"))
     in_time = f": all in {duration(expected[-1])}"
-    captions = [(*key, (text, "dim")) for text in (f" without faults{in_time}", in_time, "")]
-    return [render_rule((("SPREAD", "heading"),), width, *captions), *canvas.to_rows()]
+    captions = [(*key, Span(text, "dim")) for text in (f" without faults{in_time}", in_time, "")]
+    return [render_rule((Span("SPREAD", "heading"),), width, *captions), *canvas.to_rows()]
 
 
 def _place_bursts(delays: Sequence[Micros], expected_us: Micros, columns: range) -> list[_Burst]:

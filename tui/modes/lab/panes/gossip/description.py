@@ -11,8 +11,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.overview import select_rumour
 from tui.modes.lab.panes import hints, narrator
 from tui.modes.lab.panes.gossip.epidemic import expect_delays
-from tui.modes.lab.panes.narrator import Sentence
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, join_names
 
 _NAMES_MAX = 3  # the picture has the names, and four reasons must fit in two rows
@@ -32,7 +31,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     rumour = select_rumour(view, ui)
     steps: tuple[hints.Step, ...] = (hints.START_RUMOUR,)
     if rumour is None:
-        text, style = _predict(view), ""
+        text, style = Span(_predict(view))
     else:
         reach = measure_reach(view, rumour)
         text, style = describe_reach(view, reach)
@@ -40,26 +39,26 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
             steps = (hints.RESTART,) if set(reach.missing.values()) == {Absence.DOWN} else (hints.HEAL,)
     if view.frozen:
         text, steps = f"The lab is frozen. {text}", (hints.RESUME,)
-    return narrator.render_sentence((text, style), hints.build_hints(steps, view, ui), view, ui, width, height)
+    return narrator.render_sentence(Span(text, style), hints.build_hints(steps, view, ui), view, ui, width, height)
 
 
-def describe_reach(view: ClusterView, reach: Reach) -> Sentence:
+def describe_reach(view: ClusterView, reach: Reach) -> Span:
     if reach.is_withdrawn:
         origin = reach.deliveries[0].node
         if origin not in view.nodes:
-            return f"The rumor was part of {origin}'s state, and is dropped because {origin} was forgotten.", ""
-        return f"The rumor is withdrawn: it was in {origin}'s state, and {origin} restarted with an empty one.", ""
+            return Span(f"The rumor was part of {origin}'s state, and is dropped because {origin} was forgotten.")
+        return Span(f"The rumor is withdrawn: it was in {origin}'s state, and {origin} restarted with an empty one.")
     if not reach.holders:
-        return "The rumor is lost: it was only in memory, and every node that had it has crashed.", "bad"
+        return Span("The rumor is lost: it was only in memory, and every node that had it has crashed.", "bad")
     if not reach.missing:
-        return _describe_completion(view, reach), "good"
+        return Span(_describe_completion(view, reach), "good")
     clauses = [
         f"{_name(nodes)} {wordings[len(nodes) > 1]}"
         for reason, wordings in _PREDICATES.items()
         if (nodes := [node for node, each in reach.missing.items() if each is reason])
     ]
     verb = "has" if len(reach.holders) == 1 else "have"
-    return f"{len(reach.holders)} of {len(view.nodes)} nodes {verb} the rumor: {'; '.join(clauses)}.", "warn"
+    return Span(f"{len(reach.holders)} of {len(view.nodes)} nodes {verb} the rumor: {'; '.join(clauses)}.", "warn")
 
 
 def _describe_completion(view: ClusterView, reach: Reach) -> str:

@@ -49,7 +49,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the lag matrix and its legend. In a small pane, a cell shows the worst lag of several nodes."""
     nodes = sorted_by_side(view, view.nodes)
     if not nodes:
-        return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[Span("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
     label = max(len(node) for node in nodes) + (5 if is_partitioned(view) else 3)
     layout = lay_out_columns(view, nodes, max(4, width - label))
     head = render_column_headings(layout, label) if height >= 5 else []
@@ -69,7 +69,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     body: list[list[Span]] = []
     for index, group in enumerate(groups):
         if separator_rows and index and view.nodes[group[0]].side != view.nodes[groups[index - 1][0]].side:
-            body.append([(" " * label + "┄" * layout.width, "warn")])
+            body.append([Span(" " * label + "┄" * layout.width, "warn")])
         body.append(_render_observer_row(view, ui, table, group, layout, label))
     return fit([*head, *body, *footer], width, height, ascii=ui.ascii)
 
@@ -101,13 +101,13 @@ def _render_observer_row(
     letter = side_letter(view.nodes[observers[0]].side)
     spans: list[Span] = [cursor.margin]
     if is_partitioned(view):
-        spans.append((letter + " ", f"side.{letter.lower()}"))
-    spans.append((name, cursor.style_name("")))
-    spans.append((" " * (label_width - width_of(spans)), ""))
+        spans.append(Span(letter + " ", f"side.{letter.lower()}"))
+    spans.append(Span(name, cursor.style_name("")))
+    spans.append(Span(" " * (label_width - width_of(spans))))
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
-            cells.append((SIDE_SEPARATOR, "warn"))
+            cells.append(Span(SIDE_SEPARATOR, "warn"))
         cells += [_render_lag(lag, layout.column_width) for lag in _worst_lags(table, observers, side)]
     return spans + merge_spans(cells)
 
@@ -129,14 +129,17 @@ def _worst_lags(
 def _render_lag(lag: int, column_width: int) -> Span:
     if lag in SPECIAL_VALUE_SYMBOLS:
         style = {OLD_KEYS: "warn", OLD_GENERATION: "bad", NEVER_SEEN: "warn", NO_DATA: "nodata", SELF: "dim"}[lag]
-        return (
-            SPECIAL_VALUE_SYMBOLS[lag] * column_width
-            if lag == NO_DATA
-            else align_in_column(SPECIAL_VALUE_SYMBOLS[lag], column_width)
-        ), style
+        return Span(
+            (
+                SPECIAL_VALUE_SYMBOLS[lag] * column_width
+                if lag == NO_DATA
+                else align_in_column(SPECIAL_VALUE_SYMBOLS[lag], column_width)
+            ),
+            style,
+        )
     style = "bad" if lag >= BAD_HEARTBEATS else "warn" if lag >= WARN_HEARTBEATS else "" if lag > 1 else "dim"
     text = "·" if lag <= 1 else str(lag)
-    return align_in_column(text if len(text) < max(2, column_width) else "+", column_width), style
+    return Span(align_in_column(text if len(text) < max(2, column_width) else "+", column_width), style)
 
 
 def _render_footer(
@@ -153,14 +156,14 @@ def _render_footer(
     """
     rows: list[Row] = []
     if footer_height > 1 and max(nodes_per_cell) > 1:
-        rows.append(((f"Each cell: max lag of {nodes_per_cell[0]}×{nodes_per_cell[1]} pairs.", "dim"),))
+        rows.append((Span(f"Each cell: max lag of {nodes_per_cell[0]}×{nodes_per_cell[1]} pairs.", "dim"),))
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
         text, style = _describe_largest_lag(view, table, width)
         rows += wrap_to_rows(text, width, style, lines_max=max(1, min(2, remaining_rows - 1)))
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
-        rows += [((line, "dim"),) for line in _format_legend(layout, width)[:remaining_rows]]
+        rows += [(Span(line, "dim"),) for line in _format_legend(layout, width)[:remaining_rows]]
     return rows
 
 
@@ -169,7 +172,7 @@ def _describe_largest_lag(view: ClusterView, table: LagTable, width: int) -> Spa
     worst, observer, subject = find_largest_lag(table)
     if worst < WARN_HEARTBEATS:
         long_text = "All nodes are up to date, apart from reporting delay."
-        return long_text if width >= len(long_text) else "All nodes are up to date.", "good"
+        return Span(long_text if width >= len(long_text) else "All nodes are up to date.", "good")
     interval = view.lab.gossip_interval_us if view.lab is not None else 0
     heartbeats_text = count(worst, "heartbeat")
     age = duration(worst * interval)
@@ -179,7 +182,7 @@ def _describe_largest_lag(view: ClusterView, table: LagTable, width: int) -> Spa
         f"{observer}'s view of {subject} is {age} old.",
     )
     text = next((text for text in forms if len(text) <= width), forms[-1])
-    return text, "bad" if worst >= BAD_HEARTBEATS else "warn"
+    return Span(text, "bad" if worst >= BAD_HEARTBEATS else "warn")
 
 
 def _format_legend(layout: ColumnLayout, width: int) -> list[str]:

@@ -22,10 +22,10 @@ from tui.widgets.drawing.spans import count, width_of
 _RANGE_LENGTH_MIN = 4  # three names are easier to read than "n1–n3"
 _NAMES_WIDTHS = (60, 30, 20, 12, 0)  # a list of names gets the first of these with which its line fits
 _TRUTHS = {
-    SuspicionCause.CRASHED: ("down", "dead"),
-    SuspicionCause.PARTITIONED: ("cut off", "warn"),
-    SuspicionCause.PAUSED: ("paused", "paused"),
-    SuspicionCause.FALSE: ("but reachable", "bad"),
+    SuspicionCause.CRASHED: Span("down", "dead"),
+    SuspicionCause.PARTITIONED: Span("cut off", "warn"),
+    SuspicionCause.PAUSED: Span("paused", "paused"),
+    SuspicionCause.FALSE: Span("but reachable", "bad"),
 }
 
 
@@ -38,18 +38,18 @@ def render_views(view: ClusterView, width: int, height: int, *, offers_matrix: b
     groups = sorted(by_view.values(), key=len, reverse=True)
     view_count = len({digest for digest, _ in by_view})
     summary = f"  {view_count} views of who is alive" if view_count > 1 else "  who is seen as alive"
-    title = (("MEMBERSHIP", "heading"), (summary, "warn" if view_count > 1 else "dim"))
-    key: Row = (("tab", "key"), (" lag matrix", "dim")) if offers_matrix else ()
+    title = (Span("MEMBERSHIP", "heading"), Span(summary, "warn" if view_count > 1 else "dim"))
+    key: Row = (Span("tab", "key"), Span(" lag matrix", "dim")) if offers_matrix else ()
     lines = [render_rule(title, width, key)]
     if not groups:
-        return [*lines, ((" No node is reporting.", "dim"),)]
+        return [*lines, (Span(" No node is reporting.", "dim"),)]
     shown = groups if len(groups) < height else groups[: height - 2]
     observers = [_list_names(tuple(state.node for state in group), width // 4) for group in shown]
     for names, group in zip(observers, shown, strict=True):
-        heading = (f" {names:{max(map(len, observers))}}  ", "title")
+        heading = Span(f" {names:{max(map(len, observers))}}  ", "title")
         lines.append((heading, *_describe_view(view, group, width - len(heading[0]))))
     if others := groups[len(shown) :]:
-        lines.append(((f" {count(sum(map(len, others)), 'more node')} with {len(others)} other views", "dim"),))
+        lines.append((Span(f" {count(sum(map(len, others)), 'more node')} with {len(others)} other views", "dim"),))
     return lines
 
 
@@ -63,11 +63,11 @@ def _describe_view(view: ClusterView, group: Sequence[NodeState], width: int) ->
         peers[verb, truth].append(peer)
     spans: list[Span] = []
     for names_width in _NAMES_WIDTHS:
-        spans = [(f"see{ending} {seen} alive", "" if peers else "good")]
+        spans = [Span(f"see{ending} {seen} alive", "" if peers else "good")]
         for verb, items in groupby(sorted(peers.items(), reverse=True), key=lambda item: item[0][0]):
             for index, ((_, (fact, style)), names) in enumerate(items):
-                spans.append((", " if index else f"; {verb}{ending} ", ""))
-                spans += [(_list_names(tuple(names), names_width), "title"), (f" ({fact})", style)]
+                spans.append(Span(", " if index else f"; {verb}{ending} "))
+                spans += [Span(_list_names(tuple(names), names_width), "title"), Span(f" ({fact})", style)]
         if width_of(spans) <= width:
             break
     return spans

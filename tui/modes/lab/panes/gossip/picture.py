@@ -11,7 +11,7 @@ from tui.modes.lab.panes.gossip.curve import render_curve
 from tui.modes.lab.panes.gossip.membership import render_views
 from tui.modes.lab.panes.gossip.tree import render_tree
 from tui.modes.lab.state import LabState, is_in_debugger
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.rule import render_rule
 from tui.widgets.drawing.spans import clip, fit
 
@@ -28,7 +28,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     views_height = max(_VIEWS_HEIGHT_MIN, height // 4 if rumour else height - 3)
     views = render_views(view, width, views_height, offers_matrix=not is_in_debugger(ui))
     if rumour is None:
-        empty: list[Row] = [render_rule((("RUMOR", "heading"),), width), ((" No rumor yet.", "dim"),), ()]
+        empty: list[Row] = [render_rule((Span("RUMOR", "heading"),), width), (Span(" No rumor yet.", "dim"),), ()]
         return fit([*empty, *views], width, height, ascii=ui.ascii)
     # Keep the row of a second view free, so that a partition does not move the other parts.
     views += [()] * (_VIEWS_HEIGHT_MIN - len(views))
@@ -57,11 +57,11 @@ def _describe_sender(reach: Reach, selected: NodeId) -> str:
 
 
 def _render_title(view: ClusterView, ui: UiState, rumour: Rumour, note: str, width: int) -> Row:
-    name = clip(((f"RUMOR {quote_rumour(rumour.text or rumour.key)}", "heading"),), width // 2)
-    title = (*name, (f"  who told whom{note}", "dim"))
+    name = clip((Span(f"RUMOR {quote_rumour(rumour.text or rumour.key)}", "heading"),), width // 2)
+    title = (*name, Span(f"  who told whom{note}", "dim"))
     rumours = list_rumours(view)
     if len(rumours) == 1:
         return render_rule(title, width)
-    keys = ("{ }" if ui.mode == "REPLAY" else "[ ]", "key")
-    age = ("newest  " if rumour is rumours[-1] else "not the newest  ", "dim")
-    return render_rule(title, width, (age, keys, (" other rumors", "dim")), (age, keys), (keys,))
+    keys = Span("{ }" if ui.mode == "REPLAY" else "[ ]", "key")
+    age = Span("newest  " if rumour is rumours[-1] else "not the newest  ", "dim")
+    return render_rule(title, width, (age, keys, Span(" other rumors", "dim")), (age, keys), (keys,))

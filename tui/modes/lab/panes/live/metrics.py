@@ -45,7 +45,7 @@ def _render_sparklines(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     sparkline_width = max(4, width - LABEL_WIDTH - VALUE_WIDTH - 2)
     series = view.series[-sparkline_width:]
     if not series:
-        return [((" waiting for the first sample", "dim"),)]
+        return [(Span(" waiting for the first sample", "dim"),)]
     last = series[-1]
     tenths = 10 * (view.lab.threshold if view.lab else 8.0)
     phi_label = "phi max" if ui.ascii else "φ max"
@@ -92,7 +92,11 @@ def _render_sparkline(
     values = [value_of(sample) for sample in series]
     scale = full_scale or max(*values, 1.0)
     text = "".join(bars[min(8, max(1 if v > 0 else 0, round(8 * v / scale)))] for v in values)
-    return ((f" {label:<{LABEL_WIDTH}}", "dim"), (text.rjust(width), style), (value_text.rjust(VALUE_WIDTH), ""))
+    return (
+        Span(f" {label:<{LABEL_WIDTH}}", "dim"),
+        Span(text.rjust(width), style),
+        Span(value_text.rjust(VALUE_WIDTH)),
+    )
 
 
 def _render_leader_line(view: ClusterView, ui: UiState, series: Sequence[Sample], width: int) -> Row:
@@ -101,28 +105,28 @@ def _render_leader_line(view: ClusterView, ui: UiState, series: Sequence[Sample]
     text = "".join(leader_glyph if sample.has_leader else gap_glyph for sample in series)
     leader_term = next((r for r in reversed(view.leader_terms) if not r.ended_us), None)
     value = f"{leader_term.node}/{leader_term.term}" if leader_term is not None else "none"
-    spans: list[Span] = [(f" {'leader':<{LABEL_WIDTH}}", "dim"), (" " * (width - len(text)), "")]
+    spans: list[Span] = [Span(f" {'leader':<{LABEL_WIDTH}}", "dim"), Span(" " * (width - len(text)))]
     run = ""
     for cell in text:
         if run and cell != run[-1]:
-            spans.append((run, "leader" if run[0] == leader_glyph else "bad"))
+            spans.append(Span(run, "leader" if run[0] == leader_glyph else "bad"))
             run = ""
         run += cell
-    spans.append((run, "leader" if run and run[0] == leader_glyph else "bad"))
-    return (*spans, (value.rjust(VALUE_WIDTH), "" if leader_term is not None else "bad"))
+    spans.append(Span(run, "leader" if run and run[0] == leader_glyph else "bad"))
+    return (*spans, Span(value.rjust(VALUE_WIDTH), "" if leader_term is not None else "bad"))
 
 
 def _render_fault_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     active = sorted(view.faults.values(), key=lambda fault: fault.fault.id)
     if not active:
-        return [((" no active faults", "dim"),)]
+        return [(Span(" no active faults", "dim"),)]
     keys = "  u undo last, H heal all" if width >= 42 else "  u undo, H heal all"
-    head: Row = ((" FAULTS", "heading"), ("" if ui.observer else keys, "dim"))
+    head: Row = (Span(" FAULTS", "heading"), Span("" if ui.observer else keys, "dim"))
     shown = active[-max(1, max_rows - 1) :]
     lines = [clip(_render_fault_row(view, fault, width), width) for fault in shown]
     if len(shown) < len(active):
         hidden = f"and {len(active) - len(shown) + 1} more" if len(shown) > 1 else f"{len(active)} active"
-        lines[0] = ((f" {hidden} (press 6 to list)", "dim"),)
+        lines[0] = (Span(f" {hidden} (press 6 to list)", "dim"),)
     return [head, *lines]
 
 
@@ -140,26 +144,26 @@ def _render_fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
         text = re.sub(r" for \S+$", "", text)  # the remaining time is shown next to it
     text = text if len(text) <= text_width else text[: text_width - 1] + "…"
     return (
-        (number, "dim"),
-        (text.ljust(text_width), "warn"),
-        (f" {time_text}", "bad" if began.until_us and left_us < EXPIRES_SOON_US else "dim"),
+        Span(number, "dim"),
+        Span(text.ljust(text_width), "warn"),
+        Span(f" {time_text}", "bad" if began.until_us and left_us < EXPIRES_SOON_US else "dim"),
     )
 
 
 def _render_check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     """Return violated and inconclusive checks with their evidence, then a summary of the passing ones."""
-    marks = {"violated": ("x" if ui.ascii else "✖", "bad"), "unknown": ("?", "warn")}
+    marks = {"violated": Span("x" if ui.ascii else "✖", "bad"), "unknown": Span("?", "warn")}
     failing = [
         check for state in marks for check in _sort_client_visible_first(view.checks.values()) if check.state == state
     ]
     if not failing:
-        return _render_passing_checks(view, ui, width, max(1, max_rows)) or [((" not checked yet", "dim"),)]
+        return _render_passing_checks(view, ui, width, max(1, max_rows)) or [(Span(" not checked yet", "dim"),)]
     spare = max(0, max_rows - len(failing))
     lines: list[Row] = []
     for index, check in enumerate(failing):
         mark, style = marks[check.state]
         if len(lines) >= max_rows - 1 > 0 and index < len(failing) - 1:
-            return [*lines, ((f" {mark} and {len(failing) - index} more (press 6 to list)", style),)]
+            return [*lines, (Span(f" {mark} and {len(failing) - index} more (press 6 to list)", style),)]
         status = f"{display_check(check.check_name)} {check.state}"
         detail = f"{status}: {describe_check(check)}"
         rows_max = 2 if spare > 0 or not index else 1
@@ -197,5 +201,6 @@ def _render_passing_checks(view: ClusterView, ui: UiState, width: int, max_rows:
     if len(lines) > max_rows:
         lines = [total]
     return [
-        ((f" {mark if not index else ' ' * len(mark)} ", "good"), (text, "good")) for index, text in enumerate(lines)
+        (Span(f" {mark if not index else ' ' * len(mark)} ", "good"), Span(text, "good"))
+        for index, text in enumerate(lines)
     ]

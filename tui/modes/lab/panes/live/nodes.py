@@ -63,7 +63,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     view = with_current_leader_commit(view)
     shown = nodes_in_display_order(view, ui)
     if not shown:
-        return fit([[(" waiting for the first node …", "dim")]], width, height)
+        return fit([[Span(" waiting for the first node …", "dim")]], width, height)
     spell_roles = width >= ROLE_NAMES_PANE_WIDTH_MIN and len(view.nodes) <= ROLE_NAMES_NODES_MAX
     columns = _columns_that_fit(width, spell_roles=spell_roles)
     heading = _render_heading(columns, ui, spell_roles=spell_roles)
@@ -74,7 +74,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([heading, *(body[y][1] for y in window_around(len(body), focus, available))], width, height)
     visible = [body[y] for y in window_around(len(body), focus, available - 1)]
     hidden = len(shown) - sum(bool(node) for node, _ in visible)
-    return fit([heading, *(row for _, row in visible), ((f"   … {hidden} more", "dim"),)], width, height)
+    return fit([heading, *(row for _, row in visible), (Span(f"   … {hidden} more", "dim"),)], width, height)
 
 
 def nodes_in_display_order(view: ClusterView, ui: UiState) -> list[NodeId]:
@@ -126,7 +126,7 @@ def _columns_that_fit(width: int, *, spell_roles: bool) -> list[tuple[str, int]]
 def _render_heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spell_roles: bool) -> list[Span]:
     names = "".join(("phi" if name == "φ" and ui.ascii else name).rjust(cells) for name, cells in columns)
     role = "role".ljust(ROLE_NAME_WIDTH - 1) if spell_roles else "st "
-    return [(f"   {'node':<5}{role}", "axis"), (names, "axis"), ("  fault", "axis")]
+    return [Span(f"   {'node':<5}{role}", "axis"), Span(names, "axis"), Span("  fault", "axis")]
 
 
 class _RowInputs(NamedTuple):
@@ -200,13 +200,13 @@ def _render_side_heading(view: ClusterView, ui: UiState, side: int, width: int) 
     letter = side_letter(side)
     count = f" {quorum.voters.found}/{quorum.voters.total} "
     head = [
-        (f" {line} ", "line"),
-        (letter, f"{side_style(side)}+bold"),
-        (count, "dim"),
-        (quorum.status, QUORUM_STYLES[quorum.status]),
+        Span(f" {line} ", "line"),
+        Span(letter, f"{side_style(side)}+bold"),
+        Span(count, "dim"),
+        Span(quorum.status, QUORUM_STYLES[quorum.status]),
     ]
     used = sum(len(text) for text, _ in head)
-    return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)
+    return clip([*head, Span(" " + line * max(0, width - used - 2), "line")], width)
 
 
 @memoize_last
@@ -228,21 +228,21 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
         else ""
     )
     values = {
-        "φ": (format_phi(inputs.phi_tenths), phi_style),
-        "side": (side_letter(node.side), side_style(node.side)),
+        "φ": Span(format_phi(inputs.phi_tenths), phi_style),
+        "side": Span(side_letter(node.side), side_style(node.side)),
     }
     if state is None:
-        return values | dict.fromkeys(("term", "commit", "lag", "rtt", "cpu"), ("-", "faint"))
+        return values | dict.fromkeys(("term", "commit", "lag", "rtt", "cpu"), Span("-", "faint"))
     if state.role == "observer":
-        return values | dict.fromkeys(("term", "commit", "lag"), ("", "")) | _rtt_and_cpu_values(node)
+        return values | dict.fromkeys(("term", "commit", "lag"), Span("")) | _rtt_and_cpu_values(node)
     return (
         values
         | {
-            "term": (str(state.term), ""),
-            "commit": (str(state.commit), ""),
-            "lag": ("-", "faint")
+            "term": Span(str(state.term)),
+            "commit": Span(str(state.commit)),
+            "lag": Span("-", "faint")
             if inputs.commit_lag is None
-            else (
+            else Span(
                 str(inputs.commit_lag),
                 "warn" if inputs.commit_lag > LAG_ENTRIES_MAX else "dim" if not inputs.commit_lag else "",
             ),
@@ -254,13 +254,13 @@ def _column_values(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
 def _rtt_and_cpu_values(node: NodeView) -> dict[str, Span]:
     assert node.state is not None
     if node.process == "down":
-        return dict.fromkeys(("rtt", "cpu"), ("-", "faint"))
+        return dict.fromkeys(("rtt", "cpu"), Span("-", "faint"))
     times = sorted(rtt for _, rtt in node.state.rtt)
     median = times[len(times) // 2] / 1000 if times else None
     rtt = "-" if median is None else f"{median:.1f}ms" if median < 10 else f"{median:.0f}ms"
     return {
-        "rtt": (rtt, "dim" if median is None or median < 20 else "warn"),
-        "cpu": (f"{node.cpu_percent:.0f}%", "dim"),
+        "rtt": Span(rtt, "dim" if median is None or median < 20 else "warn"),
+        "cpu": Span(f"{node.cpu_percent:.0f}%", "dim"),
     }
 
 
@@ -278,14 +278,14 @@ def _render_node_row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[st
         else f"{glyph}{NODE_GLYPHS[inputs.display_state][2]}"
     )
     spans: list[Span] = [
-        (pointer + mark, inputs.cursor.style_name("title")),
-        (f" {node.node:<4}", inputs.name_style),
-        (role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.display_state),
+        Span(pointer + mark, inputs.cursor.style_name("title")),
+        Span(f" {node.node:<4}", inputs.name_style),
+        Span(role.ljust(ROLE_NAME_WIDTH if inputs.spell_roles else ROLE_LETTER_WIDTH), inputs.display_state),
     ]
     for name, cells_wide in columns:
         text, style = values[name]
-        spans.append((text.rjust(cells_wide), "faint" if dimmed and style in ("", "dim") else style))
-    spans.append(("  ", ""))
+        spans.append(Span(text.rjust(cells_wide), "faint" if dimmed and style in ("", "dim") else style))
+    spans.append(Span("  "))
     return clip([*spans, *_fit_parts(inputs.fault_column, width - width_of(spans))], width)
 
 
@@ -294,7 +294,7 @@ def _fit_parts(parts: Sequence[Span], max_width: int) -> Row:
     kept = [*parts]
     while len(kept) > 1 and width_of(kept) - 1 > max_width:  # ignore the trailing space
         kept.pop()
-    return (*kept[:-1], *((text.rstrip(), style) for text, style in kept[-1:]))
+    return (*kept[:-1], *(Span(text.rstrip(), style) for text, style in kept[-1:]))
 
 
 def _render_fault_column(
@@ -307,19 +307,19 @@ def _render_fault_column(
     """
     spans: list[Span] = []
     if state == "stale":
-        spans.append(("stale leader ", "stale"))
+        spans.append(Span("stale leader ", "stale"))
     elif node.state is not None and node.process == "up" and disk_wait_us(view, node.node) > 300_000:
-        spans += [("disk stuck ", "warn"), (f"{duration(node.state.disk_busy_us)} ", "warn")]
+        spans += [Span("disk stuck ", "warn"), Span(f"{duration(node.state.disk_busy_us)} ", "warn")]
     for fault_view in faults[:2]:
         fault = fault_view.fault
-        remaining = [(f"{duration(fault_remaining_us(view, fault))} ", "warn")] if fault.until_us else []
+        remaining = [Span(f"{duration(fault_remaining_us(view, fault))} ", "warn")] if fault.until_us else []
         label = FAULT_LABELS.get(fault.kind, fault.kind)
         name = label.split()[-1] if ui.ascii else label
-        spans += [(f"{name} ", "warn"), *remaining, (f"#{fault.id} ", "warn")]
+        spans += [Span(f"{name} ", "warn"), *remaining, Span(f"#{fault.id} ", "warn")]
     if node.process == "down" and not faults:
-        spans.append((node.reason, "dead"))
+        spans.append(Span(node.reason, "dead"))
     if step := describe_pending_membership_change(view, node.node):
-        spans.append((f"{step} ", "warn"))
+        spans.append(Span(f"{step} ", "warn"))
     return spans
 
 

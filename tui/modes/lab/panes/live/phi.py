@@ -46,7 +46,7 @@ CELL_BY_CAUSE: dict[SuspicionCause | None, str] = {
     SuspicionCause.FALSE: "false",
 }
 # A server's cell starts with the glyph of its opinion. Each value is a glyph and a style.
-MARK_BY_STATE = {PeerState.SUSPECT: ("?", "warn"), PeerState.FAILED: ("✗", "bad")}
+MARK_BY_STATE = {PeerState.SUSPECT: Span("?", "warn"), PeerState.FAILED: Span("✗", "bad")}
 # A server's column fits `✗crash`, and with a level, `✗crash 12.5`. Below the minimum, `?pa` would be ambiguous.
 SERVER_WIDTH_MIN, SERVER_WIDTH, SERVER_WIDTH_MAX = 5, 7, 12
 _SERVER_LABEL_WIDTH_MAX = 12
@@ -56,7 +56,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the matrix, its legend, and as much text about the suspected nodes as fits."""
     order = sorted_by_side(view, view.nodes)
     if not order or height < 3:
-        return fit([[(" no nodes yet", "dim")]], width, height)
+        return fit([[Span(" no nodes yet", "dim")]], width, height)
     below = min(6, max(2, height - 2 - len(order)))
     # A row for each observer matters more than the text below the matrix.
     matrix_height = max(height - below, len(order) + 1 if len(order) < height else 0)
@@ -136,19 +136,19 @@ def _render_number_matrix(
     separators = [("|" if ui.ascii else "│") if x and sides[x] != sides[x - 1] else "" for x in range(len(nodes))]
 
     def row(label: Span, columns: Sequence[Span]) -> Row:
-        spans: list[Span] = [(_format_label(view, label[0]), label[1]), (" ", "")]
+        spans: list[Span] = [Span(_format_label(view, label.text), label.style), Span(" ")]
         for separator, (whole_text, style) in zip(separators, columns, strict=True):
             text = whole_text[: column_width - 1] if view.has_user_nodes else whole_text
-            spans += [(separator, "bad"), (" " * (column_width - 1 - len(text)), ""), (text, style), (" ", "")]
+            spans += [Span(separator, "bad"), Span(" " * (column_width - 1 - len(text))), Span(text, style), Span(" ")]
         return tuple(spans)
 
     selection = ui.mode_state(LabState).selection
-    names = [(node, selection.cursor_at(node).style_in_picture("axis")) for node in nodes]
-    body = [row(("", ""), [(shorten_name(view.name_of(node), column_width - 1), style) for node, style in names])]
+    names = [Span(node, selection.cursor_at(node).style_in_picture("axis")) for node in nodes]
+    body = [row(Span(""), [Span(shorten_name(view.name_of(node), column_width - 1), style) for node, style in names])]
     for name, observer in zip(names, nodes, strict=True):
         body.append(row(name, _format_phi_values(view, ui, observer, tuple(nodes), column_width - 1)))
         if spaced:
-            body.append(row(("", ""), [("", "")] * len(nodes)))
+            body.append(row(Span(""), [Span("")] * len(nodes)))
     return body
 
 
@@ -172,11 +172,11 @@ def _format_phi_values(
             spans.append(_format_opinion(node, subject, width))
         elif node.suspects is not None:
             cause = node.suspects.get(subject)
-            spans.append((CELL_BY_CAUSE[cause], STYLE_BY_CAUSE[cause]) if cause else ("ok", "dim"))
+            spans.append(Span(CELL_BY_CAUSE[cause], STYLE_BY_CAUSE[cause]) if cause else Span("ok", "dim"))
         elif (observer, subject) == (state.observer_node, state.selected_node):
-            spans.append((format_phi(tenths).rjust(3), "selected"))
+            spans.append(Span(format_phi(tenths).rjust(3), "selected"))
         else:
-            spans.append((format_phi(tenths).rjust(3), _number_style(tenths, threshold)))
+            spans.append(Span(format_phi(tenths).rjust(3), _number_style(tenths, threshold)))
     return spans
 
 
@@ -185,12 +185,12 @@ def _format_opinion(observer: NodeView, subject: NodeId, width: int) -> Span:
     opinion = observer.opinions[subject]
     level = f"{opinion.level_tenths / 10:.1f}" if opinion.level_tenths >= 0 else ""
     if opinion.state is PeerState.ALIVE:
-        return level if 0 < len(level) <= width else "ok", "dim"
+        return Span(level if 0 < len(level) <= width else "ok", "dim")
     glyph, style = MARK_BY_STATE[opinion.state]
     text = glyph + CELL_BY_CAUSE.get((observer.suspects or {}).get(subject), "")
     if level and len(text) + len(level) < width:
         text += f" {level}"
-    return text, style
+    return Span(text, style)
 
 
 def _number_style(phi_tenths: int, threshold: float) -> str:
@@ -206,17 +206,17 @@ def _render_shaded_matrix(view: ClusterView, ui: UiState, nodes: list[NodeId]) -
     state = ui.mode_state(LabState)
     sides = [view.nodes[node].side for node in nodes]
     separator = "│" if not ui.ascii else "|"
-    head: list[Span] = [(" " * label_width(view), "")]
+    head: list[Span] = [Span(" " * label_width(view))]
     for x, node in enumerate(nodes):
-        head.append((separator if x and sides[x] != sides[x - 1] else "", "bad"))
-        head.append((f"{node[1:]:>2}", state.selection.cursor_at(node).style_in_picture("axis")))
+        head.append(Span(separator if x and sides[x] != sides[x - 1] else "", "bad"))
+        head.append(Span(f"{node[1:]:>2}", state.selection.cursor_at(node).style_in_picture("axis")))
     body: list[Row] = [tuple(head)]
     for y, line in enumerate(level_matrix(view, nodes)):
-        label = (f"{_format_label(view, nodes[y])} ", state.selection.cursor_at(nodes[y]).style_in_picture("axis"))
+        label = Span(f"{_format_label(view, nodes[y])} ", state.selection.cursor_at(nodes[y]).style_in_picture("axis"))
         spans: list[Span] = [label]
         for x, value in enumerate(line):
             if x and sides[x] != sides[x - 1]:
-                spans.append((separator, "bad"))
+                spans.append(Span(separator, "bad"))
             spans.append(_render_shade(value, ui))
         body.append(tuple(spans))
     return body
@@ -224,10 +224,10 @@ def _render_shaded_matrix(view: ClusterView, ui: UiState, nodes: list[NodeId]) -
 
 def _render_shade(level: int, ui: UiState) -> Span:
     if level == SELF:
-        return ("\\ " if ui.ascii else "╲ ", "line")
+        return Span("\\ " if ui.ascii else "╲ ", "line")
     if level == NO_DATA:
-        return ("//" if ui.ascii else "╱╱", "nodata")
-    return ((SHADES_ASCII if ui.ascii else SHADES)[level], f"phi.{level}")
+        return Span("//" if ui.ascii else "╱╱", "nodata")
+    return Span((SHADES_ASCII if ui.ascii else SHADES)[level], f"phi.{level}")
 
 
 def _render_half_block_matrix(
@@ -241,14 +241,14 @@ def _render_half_block_matrix(
     pool_heads = nodes[::nodes_per_cell]
     blank = " " * LABEL_WIDTH
     tens = "".join(node[1:].rjust(2)[0] for node in pool_heads)
-    body: list[Row] = [((blank + tens, "axis"),)] if any(len(node) > 2 for node in pool_heads) else []
-    body.append(((blank + "".join(node[-1] for node in pool_heads), "axis"),))
+    body: list[Row] = [(Span(blank + tens, "axis"),)] if any(len(node) > 2 for node in pool_heads) else []
+    body.append((Span(blank + "".join(node[-1] for node in pool_heads), "axis"),))
     for y in range(0, len(grid), 2):
         upper = grid[y]
         lower = grid[y + 1] if y + 1 < len(grid) else (SELF,) * len(upper)
-        body.append(((f"{pool_heads[y]:>{LABEL_WIDTH - 1}} ", "axis"), *_render_half_block_line(upper, lower, ui)))
+        body.append((Span(f"{pool_heads[y]:>{LABEL_WIDTH - 1}} ", "axis"), *_render_half_block_line(upper, lower, ui)))
     if nodes_per_cell > 1:
-        body.append(((f" each cell: max of {nodes_per_cell}×{nodes_per_cell}", "dim"),))
+        body.append((Span(f" each cell: max of {nodes_per_cell}×{nodes_per_cell}", "dim"),))
     return body
 
 
@@ -272,23 +272,23 @@ def _render_half_block_line(upper: Sequence[int], lower: Sequence[int], ui: UiSt
             text += glyph
         else:
             if text:
-                spans.append((text, style))
+                spans.append(Span(text, style))
             text = glyph
             style = glyph_style
-    return [*spans, (text, style)]
+    return [*spans, Span(text, style)]
 
 
 def _render_half_block(upper_level: int, lower_level: int, ui: UiState) -> Span:
     if not ui.colour or ui.ascii:
         highest = max(upper_level, lower_level)
-        return (str(highest) if highest >= 0 else "/" if NO_DATA in (upper_level, lower_level) else "\\", "")
+        return Span(str(highest) if highest >= 0 else "/" if NO_DATA in (upper_level, lower_level) else "\\")
     if upper_level >= 0 and lower_level >= 0:
-        return ("▀", f"phi.{upper_level}/{lower_level}")
+        return Span("▀", f"phi.{upper_level}/{lower_level}")
     if upper_level >= 0:
-        return ("▀", f"phi.{upper_level}")
+        return Span("▀", f"phi.{upper_level}")
     if lower_level >= 0:
-        return ("▄", f"phi.{lower_level}")
-    return ("╱", "nodata") if NO_DATA in (upper_level, lower_level) else ("╲", "line")
+        return Span("▄", f"phi.{lower_level}")
+    return Span("╱", "nodata") if NO_DATA in (upper_level, lower_level) else Span("╲", "line")
 
 
 def _render_legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row:
@@ -297,21 +297,23 @@ def _render_legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool)
     detector = view.lab.detector if view.lab else ""
     shades = SHADES_ASCII if ui.ascii else SHADES
     spans: list[Span] = (
-        [] if numeric else [(" 0", "dim"), *((shades[value], f"phi.{value}") for value in (1, 3, 5, 7, 9))]
+        [] if numeric else [Span(" 0", "dim"), *(Span(shades[value], f"phi.{value}") for value in (1, 3, 5, 7, 9))]
     )
     above, hatch = (">=", "//") if ui.ascii else ("≥", "╱╱")
     notes: tuple[Row, ...] = (
-        ((f" threshold {threshold:g}" if numeric else f" {above}{threshold:g} suspected", "dim"),),
-        ((f" ({detector})", "dim"),),
-        (("  7", "key"), (" chart", "dim")),
-        (("  ", ""), (hatch, "nodata"), (" no data", "dim")),
+        (Span(f" threshold {threshold:g}" if numeric else f" {above}{threshold:g} suspected", "dim"),),
+        (Span(f" ({detector})", "dim"),),
+        (Span("  7", "key"), Span(" chart", "dim")),
+        (Span("  "), Span(hatch, "nodata"), Span(" no data", "dim")),
     )
     if view.servers:
-        suspect, failed = MARK_BY_STATE.values() if numeric else [(shades[5], "phi.5"), (shades[9], "phi.9")]
-        spans = [(" ", ""), suspect, (" suspect ", "dim"), failed, (" failed", "dim")]
-        notes = (((" ", ""), (hatch, "nodata"), (" unknown", "dim")),)
+        suspect, failed = MARK_BY_STATE.values() if numeric else [Span(shades[5], "phi.5"), Span(shades[9], "phi.9")]
+        spans = [Span(" "), suspect, Span(" suspect ", "dim"), failed, Span(" failed", "dim")]
+        notes = ((Span(" "), Span(hatch, "nodata"), Span(" unknown", "dim")),)
     elif view.has_user_nodes:
-        spans = [(" a suspect shows its real state", "dim")] if numeric else [(f" {shades[9]} suspected", "phi.9")]
+        spans = (
+            [Span(" a suspect shows its real state", "dim")] if numeric else [Span(f" {shades[9]} suspected", "phi.9")]
+        )
         notes = notes[-1:]
     for note in notes:
         if width_of(spans) + width_of(note) <= width:

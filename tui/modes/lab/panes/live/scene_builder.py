@@ -11,7 +11,7 @@ from tui.modes.lab.connectivity import fault_remaining_us, time_in_process_state
 from tui.modes.lab.overview import Overview
 from tui.modes.lab.panes.live.fault_labels import CUT, label_faults
 from tui.modes.lab.state import LabState
-from tui.state import UiState
+from tui.state import Span, UiState
 from tui.widgets.cluster_picture.picture import Picture, draw_picture
 from tui.widgets.cluster_picture.scene import (
     CARDS_MAX,
@@ -71,7 +71,7 @@ class SceneBuilder(ABC):
 
     def draw(self, width: int, height: int) -> Picture:
         if not self.view.nodes:
-            return Picture(fit([[(" no nodes yet", "dim")]], width, height, ascii=self._ui.ascii), {})
+            return Picture(fit([[Span(" no nodes yet", "dim")]], width, height, ascii=self._ui.ascii), {})
         return draw_picture(self.build(), width, height, ascii=self._ui.ascii)
 
     def build(self) -> Scene:

@@ -12,7 +12,7 @@ from cluster.telemetry.view import ClassifiedSuspicion, ClusterView, SuspicionCa
 from cluster.text.durations import format_duration
 from tui.modes.lab.connectivity import report_age_us
 from tui.modes.lab.panes.suspicion import convicted_peers, current_reports, format_phi, peers_near_conviction
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, duration, width_of
 
 STYLE_BY_CAUSE: dict[SuspicionCause | None, str] = {
@@ -28,7 +28,7 @@ def render_suspects(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """Return a line each for the suspected nodes, the next node to be suspected, and the latest verdicts."""
     lines: list[Row] = [
         row for row in (_describe_suspects(view, width), _describe_next_suspect(view, ui, width)) if row
-    ] or [((" no suspicion is reported" if view.servers else " no node is suspected", "dim"),)]
+    ] or [(Span(" no suspicion is reported" if view.servers else " no node is suspected", "dim"),)]
     recent = [verdict for verdict in view.verdicts[-4:] if verdict.subject not in view.forgotten]
     recent = [verdict for verdict in recent if not _awaits_report(view, verdict)]
     lines.extend(clip(_describe_verdict(view, verdict, width), width) for verdict in reversed(recent))
@@ -51,7 +51,7 @@ def _describe_suspects(view: ClusterView, width: int) -> Row:
         f" {_names_or_count(view, same_observers, limit)} suspected by {_names_or_count(view, observers, limit)}"
         for limit in (4, 2, 1)
     ]
-    return ((next((form for form in forms if len(form) <= width), forms[-1]), "warn"),)
+    return (Span(next((form for form in forms if len(form) <= width), forms[-1]), "warn"),)
 
 
 def _awaits_report(view: ClusterView, verdict: ClassifiedSuspicion) -> bool:
@@ -83,7 +83,7 @@ def _describe_next_suspect(view: ClusterView, ui: UiState, width: int) -> Row:
     remaining_us, tenths, observer, subject = soonest
     phi = f"{'phi' if ui.ascii else 'φ'} {format_phi(tenths)}"
     when = f"in {duration(remaining_us)}" if remaining_us >= MS else "shortly"
-    row: Row = ((f" {observer} may suspect {subject} {when}", "warn"), (f" ({phi})", "dim"))
+    row: Row = (Span(f" {observer} may suspect {subject} {when}", "warn"), Span(f" ({phi})", "dim"))
     return row if width_of(row) <= width else row[:1]
 
 
@@ -93,19 +93,19 @@ def _describe_verdict(view: ClusterView, verdict: ClassifiedSuspicion, width: in
     observer = view.name_of(verdict.observer)
     subject = view.name_of(verdict.subject)
     if not verdict.is_suspected:
-        return ((f" {observer} cleared {subject} {ago}", "dim"),)
+        return (Span(f" {observer} cleared {subject} {ago}", "dim"),)
     cause = display_cause(verdict.cause)
     row: Row
     if verdict.state is not None:  # the matrix has a server's current opinions
         latency = f", {format_duration(verdict.detection_us)}" if verdict.detection_us else ""
-        row = ((f" {observer}: {subject} {verdict.state}", "dim"), (f", {cause}", "dim"), (latency, "dim"))
+        row = (Span(f" {observer}: {subject} {verdict.state}", "dim"), Span(f", {cause}", "dim"), Span(latency, "dim"))
         return row if width_of(row) <= width else (row[0], row[2])
     if _is_still_suspected(view, verdict):
         style = STYLE_BY_CAUSE.get(verdict.cause, "")
         latency = f", detected in {duration(verdict.detection_us)}" if verdict.detection_us else ""
-        row = ((f" {observer} suspects {subject}: ", ""), (cause, style), (latency, "dim"))
+        row = (Span(f" {observer} suspects {subject}: "), Span(cause, style), Span(latency, "dim"))
     else:
-        row = ((f" {observer} suspected {subject}: {cause}", "dim"), (f", {ago}", "dim"))
+        row = (Span(f" {observer} suspected {subject}: {cause}", "dim"), Span(f", {ago}", "dim"))
     return row if width_of(row) <= width else row[:-1]
 
 

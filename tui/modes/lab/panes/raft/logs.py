@@ -8,7 +8,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.panes.node_logs import describe_logs
 from tui.modes.lab.state import LabState
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.drawing.spans import fit
 from tui.widgets.logs_picture.description import NodeLog, Side
@@ -18,7 +18,7 @@ from tui.widgets.logs_picture.picture import draw_logs
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     logs = describe_logs(view)
     if not logs:
-        return fit([[("No voters yet: the cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
+        return fit([[Span("No voters yet: the cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
     return draw_logs(_arrange(view, ui.mode_state(LabState), logs), width, height, scroll=ui.scroll, ascii=ui.ascii)
 
 

@@ -8,9 +8,8 @@ from cluster.telemetry.queries.quorum import QUORUM, cluster_status, count_voter
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned
 from tui.modes.lab.panes import hints, narrator
-from tui.modes.lab.panes.narrator import Sentence
 from tui.modes.lab.panes.node_logs import compare_node_logs
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, join_names
 from tui.widgets.logs_picture.comparison import IN_FLIGHT_MAX, Comparison, Fate, Standing
 
@@ -27,7 +26,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return narrator.render_sentence(sentence, hints.build_hints((step,), view, ui), view, ui, width, height)
 
 
-def _explain(view: ClusterView) -> Sentence | None:
+def _explain(view: ClusterView) -> Span | None:
     comparison = compare_node_logs(view)
     quorum = cluster_status(view)
     if quorum.status != QUORUM:
@@ -36,19 +35,19 @@ def _explain(view: ClusterView) -> Sentence | None:
         return sentence
     if view.faults or narrator.current_sentence(view)[1] != "good":
         return None
-    return (
+    return Span(
         f"Leader {quorum.leader} appends each write to its log and sends it to the followers. "
         f"A write is committed once {quorum.voters.needed} of the {quorum.voters.total} voters have acknowledged it.",
         "good",
     )
 
 
-def explain_logs(comparison: Comparison) -> Sentence | None:
+def explain_logs(comparison: Comparison) -> Span | None:
     """Explain a divergence, a lag or a recent overwrite. This needs nothing but the logs."""
     return explain_divergence(comparison) or _explain_lag(comparison) or _explain_replacement(comparison)
 
 
-def explain_divergence(comparison: Comparison) -> Sentence | None:
+def explain_divergence(comparison: Comparison) -> Span | None:
     for fate in (Fate.CONFLICT, Fate.ELECTED, Fate.OVERWRITTEN, Fate.UNDECIDED):
         if diverged := [each for each in comparison.standings.values() if each.fate is fate]:
             return _describe_fate(
@@ -57,18 +56,20 @@ def explain_divergence(comparison: Comparison) -> Sentence | None:
     return None
 
 
-def _describe_fate(comparison: Comparison, diverged: Sequence[Standing]) -> Sentence:
+def _describe_fate(comparison: Comparison, diverged: Sequence[Standing]) -> Span:
     first = diverged[0]
     index = first.diverges_at
     rival = first.rival
     rival_term = comparison.standings[rival].log.term_at(index)
     names = _join([each.node.name for each in diverged])
     if first.fate is Fate.CONFLICT:
-        return f"{rival} has committed one entry {index}, and {names} another. Raft must never allow that.", "bad"
+        return Span(f"{rival} has committed one entry {index}, and {names} another. Raft must never allow that.", "bad")
     if first.fate is Fate.ELECTED:
-        return f"{rival} has committed entry {index}, but a later leader lacks it. Raft must never allow that.", "bad"
+        return Span(
+            f"{rival} has committed entry {index}, but a later leader lacks it. Raft must never allow that.", "bad"
+        )
     if first.fate is Fate.UNDECIDED:
-        return (
+        return Span(
             f"Entry {index} is from term {rival_term} on {rival}, but from another term on {names}. "
             "Once one version is committed, the other will be overwritten.",
             "warn",
@@ -76,14 +77,14 @@ def _describe_fate(comparison: Comparison, diverged: Sequence[Standing]) -> Sent
     entries = _name_entries(index, max(each.log.last_index for each in diverged))
     terms = {each.log.term_at(at) for each in diverged for at in (index, each.log.last_index)}
     origin = f" (term {terms.pop()})" if len(terms) == 1 else ""
-    return (
+    return Span(
         f"Uncommitted {entries}{origin} on {names} will be overwritten: "
         f"{rival} has a different, committed entry {index} (term {rival_term}).",
         "warn",
     )
 
 
-def _explain_lag(comparison: Comparison) -> Sentence | None:
+def _explain_lag(comparison: Comparison) -> Span | None:
     lagging = sorted((each for each in comparison.standings.values() if each.behind), key=lambda each: -each.behind)
     if not lagging or lagging[0].behind <= IN_FLIGHT_MAX:  # behind a lossy link, the sentence would come and go
         return None
@@ -93,28 +94,28 @@ def _explain_lag(comparison: Comparison) -> Sentence | None:
     entries = count(worst.behind, "committed entry", "committed entries")
     cause = f": {worst.node.obstacle}" if worst.node.obstacle else ""
     ending = f"{_say_lag(others)} too." if others else "A commit needs only a majority."
-    return f"{_say_lag(alike)} by {entries}{cause}. {ending}", "warn"
+    return Span(f"{_say_lag(alike)} by {entries}{cause}. {ending}", "warn")
 
 
 def _say_lag(names: Sequence[str]) -> str:
     return f"{_join(names)} {'lags' if len(names) == 1 else 'lag'}"
 
 
-def _explain_replacement(comparison: Comparison) -> Sentence | None:
+def _explain_replacement(comparison: Comparison) -> Span | None:
     replaced = [(name, each.node.replaced) for name, each in comparison.standings.items() if each.node.replaced]
     if not replaced:
         return None
     first = replaced[0][1].first_index
     same = {name: old.log.last_index for name, old in replaced if old.first_index == first}
     term = comparison.standings[replaced[0][0]].log.term_at(first)
-    return (
+    return Span(
         f"{_join(list(same))} discarded {_name_entries(first, max(same.values()))}, and took the version of "
         f"the leader of term {term}. A leader's log overwrites any entries that conflict with it.",
         "good",
     )
 
 
-def _explain_uncommitted(view: ClusterView, comparison: Comparison) -> Sentence | None:
+def _explain_uncommitted(view: ClusterView, comparison: Comparison) -> Span | None:
     """Explain the newest entry, if it waits for a majority."""
     if any(node.state is None for node in view.nodes.values() if node.node in voters_of(view)):
         return None  # a voter that has just restarted may have the entry too
@@ -125,7 +126,7 @@ def _explain_uncommitted(view: ClusterView, comparison: Comparison) -> Sentence 
     # A crash may have lost an entry that was not yet on disk.
     if end <= comparison.commit or holders.is_majority or all(view.nodes[name].process == "down" for name in names):
         return None
-    return (
+    return Span(
         f"Entry {end} is on {holders} voters, and needs {holders.needed} to commit. "
         "It is not lost yet: a later leader may commit it or overwrite it.",
         "warn",

@@ -27,14 +27,14 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the current leader's table, then those of stale leaders if they fit."""
     leader = current_leader(view)
     if leader is None:
-        return fit([[("No leader: replication stopped.", "warn")]], width, height, ascii=ui.ascii)
+        return fit([[Span("No leader: replication stopped.", "warn")]], width, height, ascii=ui.ascii)
     table_rows = _render_table(view, ui, leader, width, height)
     for name, node in view.nodes.items():
         state = node.state
         if state is None or state.role != "leader" or name == leader.node or node.process == "down":
             continue
         if height - len(table_rows) >= 4:
-            table_rows += [[("", "")], *_render_table(view, ui, state, width, height - len(table_rows) - 1)]
+            table_rows += [[Span("")], *_render_table(view, ui, state, width, height - len(table_rows) - 1)]
     return fit(table_rows, width, height, ascii=ui.ascii)
 
 
@@ -46,7 +46,7 @@ def _render_table(view: ClusterView, ui: UiState, leader: NodeState, width: int,
         heading = (
             f"{'match':>16}{'next':>8}{'lag':>6}  {'last ack':<10}{'state' if has_state else '':<{10 * has_state}}"
         )
-        lines.append([(f"{heading} cause", "axis")])
+        lines.append([Span(f"{heading} cause", "axis")])
     free_rows = height - len(lines)
     focus = next((index for index, peer in enumerate(peers) if peer.node == ui.mode_state(LabState).selected_node), 0)
     shown = window_around(len(peers), focus, free_rows)
@@ -56,8 +56,8 @@ def _render_table(view: ClusterView, ui: UiState, leader: NodeState, width: int,
         peer = peers[index]
         spans = _render_follower(view, ui, leader, peer, states.get(peer.node, "starting"))
         if has_state:
-            spans.append((f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
-        spans.append((" " + explain_follower_lag(view, links, leader, peer), "dim"))
+            spans.append(Span(f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
+        spans.append(Span(" " + explain_follower_lag(view, links, leader, peer), "dim"))
         lines.append(spans)
     return lines
 
@@ -73,18 +73,18 @@ def _render_title(view: ClusterView, leader: NodeState, width: int) -> list[Span
     if len(leader.node + group + commit_note + warning) > width:
         group = f" term {leader.term} · quorum {quorum} of {voters}"
     spans: list[Span] = [
-        (leader.node, "leader" if has_contact else "stale"),
-        (group, ""),
-        (commit_note, "" if holders >= quorum else "warn"),
+        Span(leader.node, "leader" if has_contact else "stale"),
+        Span(group),
+        Span(commit_note, "" if holders >= quorum else "warn"),
     ]
     if not has_contact:
         if len(leader.node + group + commit_note + warning) > width:
             spans.pop()
-        spans.append((warning, "bad"))
+        spans.append(Span(warning, "bad"))
     elif width >= 112:
         clock = mark_own_clock(view, leader.node, leader.at_us, leader.quorum_age_us)
         age = f"{duration(leader.quorum_age_us)} ago{clock}"
-        spans.append((f" · last index {leader.last_index}, quorum contact {age}", "dim"))
+        spans.append(Span(f" · last index {leader.last_index}, quorum contact {age}", "dim"))
     return spans
 
 
@@ -102,12 +102,12 @@ def _render_follower(
     is_overdue = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
     return [
         cursor.margin,
-        (f"{peer.node:<3}", cursor.style_name("")),
-        (" ", ""),
-        (node_glyph(display_state, ui.ascii), display_state),
-        (" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
-        (f"{'?' if lag is None else peer.match_index:>8}", ""),
-        (f"{peer.next_index:>8}", ""),
-        (f"{'?' if lag is None else lag:>6}", "warn" if lag else "dim"),
-        (f"  {duration(peer.ack_age_us):<10}", "bad" if is_overdue else ""),
+        Span(f"{peer.node:<3}", cursor.style_name("")),
+        Span(" "),
+        Span(node_glyph(display_state, ui.ascii), display_state),
+        Span(" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
+        Span(f"{'?' if lag is None else peer.match_index:>8}"),
+        Span(f"{peer.next_index:>8}"),
+        Span(f"{'?' if lag is None else lag:>6}", "warn" if lag else "dim"),
+        Span(f"  {duration(peer.ack_age_us):<10}", "bad" if is_overdue else ""),
     ]

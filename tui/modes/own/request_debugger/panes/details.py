@@ -10,7 +10,7 @@ from tui.modes.debugger.view import DebugView
 from tui.modes.own.request_debugger.panes.logs import render_logs
 from tui.modes.own.request_debugger.state import selected_entry, shown_timeline
 from tui.modes.own.timeline.panes import message
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
@@ -26,7 +26,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if logged := render_logs(timeline, nodes, entry, width, height - len(lines) - 1):
         names = " and ".join(map(timeline.name, nodes)) or "all programs"
         heading = mask_controls(f" LOG of {names} ")
-        lines += [((heading, "heading"), ("─" * (width - len(heading) - 1), "line")), *logged]
+        lines += [(Span(heading, "heading"), Span("─" * (width - len(heading) - 1), "line")), *logged]
     return fit(lines, width, height, ascii=ui.ascii)
 
 

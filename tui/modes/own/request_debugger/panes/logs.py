@@ -13,7 +13,7 @@ from cluster.text.stderr_errors import names_error
 from tui.modes.debugger.panes import story, why
 from tui.modes.debugger.view import DebugView
 from tui.modes.own.request_debugger.state import selected_entry, shown_timeline
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 _RELATED_US = SECOND  # a line that is further from the selection is probably about something else, so it is dimmed
@@ -42,7 +42,7 @@ def render_logs(timeline: RequestTimeline, nodes: tuple[str, ...], entry: Entry,
         return []
     logs = _select_logs(timeline, nodes)
     if not logs:
-        return [((" no lines were recorded", "dim"),)]
+        return [(Span(" no lines were recorded", "dim"),)]
     drawn: dict[int, list[Row]] = {}
     free = height
     is_small = width < _WRAPPING_WIDTH_MIN or height < _WRAPPING_HEIGHT_MIN
@@ -53,7 +53,7 @@ def render_logs(timeline: RequestTimeline, nodes: tuple[str, ...], entry: Entry,
             style = "dim"
         text = mask_controls(shorten_line(line.text))
         if is_small:
-            drawn[line.index] = [((prefix, "dim"), (text, style))]
+            drawn[line.index] = [(Span(prefix, "dim"), Span(text, style))]
         else:
             drawn[line.index] = wrap_to_rows(text, width, style, prefix)[:free]
         free -= len(drawn[line.index])

@@ -16,7 +16,7 @@ from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.view import Branch, DebugView
 from tui.modes.own.request_debugger.panes.logs import shorten_line
 from tui.modes.own.request_debugger.state import RequestsState, find_row, list_rows, selected_entry, shown_timeline
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit
 from tui.widgets.sequence import render_scrolling
 
@@ -37,7 +37,7 @@ def draw_branch(
     """Draw a branch at the time of the selection. Each line comes with its entry."""
     timeline = branch.requests
     if timeline is None:
-        return [(None, ((" No request was recorded in this branch.", "dim"),))]
+        return [(None, (Span(" No request was recorded in this branch.", "dim"),))]
     state = ui.mode_state(RequestsState)
     entry = selected_entry(view, ui)
     if branch is not view.branch:

@@ -11,7 +11,7 @@ from tui.modes.debugger.panes import lifelines, selection
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.state import LabState
 from tui.modes.own.panes import raft_logs
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 
 _PROCESS_BY_STATE = {"dead": "down", "paused": "paused", "starting": "starting"}
 
@@ -30,4 +30,4 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     ui = ui.with_mode_fields(LabState, selected_node=acting, marked_nodes=())
     drawn = raft_logs.rows(replace(lab, nodes=nodes, traffic=replace(lab.traffic, states=states)), ui, width, height)
     # No key strikes the acting node.
-    return [tuple((text, "selected" if style == "cursor" else style) for text, style in row) for row in drawn]
+    return [tuple(Span(text, "selected" if style == "cursor" else style) for text, style in row) for row in drawn]

@@ -32,7 +32,7 @@ from tui.modes.debugger.panes import message as debugger_message
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
 from tui.modes.own.timeline.panes import logs
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, fit, wrap_to_rows
 
 # The pane shows the stderr lines written within this time of a message's sending or delivery.
@@ -93,11 +93,11 @@ def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: in
     sent = traced.sent
     record = latest_form(traced).record
     yield (
-        (f"{sent.kind} ", "title"),
-        (f"m{sent.number}  ", "dim"),
-        (trace.protocols.name_servers(f"{record.sender} → {record.dest}"), "accent"),
-        (f"  src {record.src}" if record.src != record.sender else "", "dim"),
-        ("  (manual)" if record.is_manual else "", "warn"),
+        Span(f"{sent.kind} ", "title"),
+        Span(f"m{sent.number}  ", "dim"),
+        Span(trace.protocols.name_servers(f"{record.sender} → {record.dest}"), "accent"),
+        Span(f"  src {record.src}" if record.src != record.sender else "", "dim"),
+        Span("  (manual)" if record.is_manual else "", "warn"),
     )
     if record.alteration is not None:
         yield from _labelled_rows("altered", format_alteration(record.alteration), width, "bad")
@@ -158,7 +158,7 @@ def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:
     text = record.body + (ELLIPSIS if is_truncated(record) else "")
     if len(text) > width * lines_max:
         text = text[: width * lines_max - 1] + ELLIPSIS
-    return [((text[start : start + width], "text"),) for start in range(0, len(text), width)]
+    return [(Span(text[start : start + width], "text"),) for start in range(0, len(text), width)]
 
 
 def _stderr_rows(trace: RunTrace, turns: Iterable[Turn], width: int) -> list[Row]:

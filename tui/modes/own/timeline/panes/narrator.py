@@ -13,7 +13,7 @@ from tui.modes.debugger.panes import labels, selection, story
 from tui.modes.debugger.panes.why import WHY_PANE
 from tui.modes.debugger.view import DebugView
 from tui.modes.own.timeline.panes.message import describe_loss_in_full, latest_form
-from tui.state import Row, UiState
+from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
 
@@ -37,7 +37,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if row is not None and row.kind == HELD and ui.observer:
         next_step = ""
     lines = wrap_to_rows(text, width - 1, "warn" if notice else "text", " ", lines_max=max(1, height - bool(next_step)))
-    return fit([*lines, ((f" {next_step}", "dim"),)], width, height, ascii=ui.ascii)
+    return fit([*lines, (Span(f" {next_step}", "dim"),)], width, height, ascii=ui.ascii)
 
 
 def _explain_row(trace: RunTrace, row: DiagramRow, message_id: int) -> tuple[str, str]:

@@ -24,13 +24,13 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             continue
         name = branch.trace.protocols.name_servers(node)
         if is_stale_leader(state, states):
-            parts.append((f"{name} is a stale leader", "stale"))
+            parts.append(Span(f"{name} is a stale leader", "stale"))
         else:
-            parts.append((f"{name} leads" + (f" term {state.term}" if state.term else ""), "leader"))
+            parts.append(Span(f"{name} leads" + (f" term {state.term}" if state.term else ""), "leader"))
     if waiting := sum(len(row.messages) for row in branch.rows if row.kind == HELD):
-        parts.append((f"‖ {count(waiting, 'message')} waiting", "warn"))
+        parts.append(Span(f"‖ {count(waiting, 'message')} waiting", "warn"))
     parts += render_violation(branch, step) or [
-        ("no violation" if branch.is_finished else "no violation so far", "good")
+        Span("no violation" if branch.is_finished else "no violation so far", "good")
     ]
-    spans = [span for part in parts for span in ((" · ", "line"), part)]
-    return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
+    spans = [span for part in parts for span in (Span(" · ", "line"), part)]
+    return fit([[Span(" "), *spans[1:]]], width, height, ascii=ui.ascii)
