@@ -1,4 +1,4 @@
-"""The cluster: protocol cores, the processes that run them, and the supervisor that breaks them.
+"""Runs, breaks, checks and explains distributed systems. docs/internals/architecture.md maps the packages.
 
 Terms:
 - *Lab*: a running local cluster of real processes, with its workload.

@@ -1,4 +1,4 @@
-"""Causal analysis of a traced run: the debugger's commands, `why` answers, diagrams and exports. Performs no I/O.
+"""The debugger: steps through a traced run, searches it, exports it, and answers `why`. Performs no I/O.
 
 Terms:
 - *Trace*: the record of a run, as a sequence of steps.
@@ -12,10 +12,11 @@ Terms:
 - *Pattern*: a search expression, such as `role leader`.
 - *Branch*: the original simulated run, or a variant in which the user changed something at one step.
 
-The modules of this package know only messages, losses, timers, faults and causality. Each protocol adds its claims,
-search patterns and questions through an `explainer.Explainer`: see the subpackages `raft`, `gossip` and `detector`.
-The subpackage `lab` combines these three for the built-in cluster, and `own` traces user-supplied nodes.
+Start with `debugger`, which executes the commands. It and the subpackages `traces`, `answers`, `search`, `diagrams` and
+`exports` know only messages, losses, timers, faults and causality. Each protocol adds its claims, search patterns and
+questions through an `explainer.Explainer`: see `raft`, `gossip` and `detector`. The subpackage `built_in` combines
+these three for the built-in cluster, and `systems` traces users' nodes and servers.
 
 Invariant: an answer contains only causes that the trace records, each with a step that the debugger can go to.
-User-supplied nodes do not report why they send a message, so their trace records inferred causes (see `own.explainer`).
+Users' nodes do not report why they send a message, so their trace records inferred causes (see `systems.explainer`).
 """

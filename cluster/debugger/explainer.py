@@ -2,9 +2,9 @@
 
 For example, Raft's explainer lets the user search the trace for `role leader` and ask `why commit 21`.
 
-To add a protocol, subclass `Explainer`, register the text of its claims with `rendering.render`, and include the
-explainer in the trace's `ProtocolSet`. `tests/cluster/debugger/test_other_protocol.py` is a complete example. `compare`
-and the timeline's captions are specific to the built-in cluster. A new `Claim` also needs a verifier in
+To add a protocol, subclass `Explainer`, register the text of its claims with `answers.rendering.render`, and include
+the explainer in the trace's `ProtocolSet`. `tests/cluster/debugger/test_other_protocol.py` is a complete example.
+`compare` and the timeline's captions are specific to the built-in cluster. A new `Claim` also needs a verifier in
 `tests/cluster/debugger/`, which compares every field with the real state of a rerun.
 """
 

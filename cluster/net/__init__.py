@@ -1,1 +1,1 @@
-"""Framing, message encoding and connections between faultline's processes, and clients and decoders for servers."""
+"""Framing, message encoding and connections between faultline's processes, and an HTTP client for servers."""

@@ -26,7 +26,7 @@ CLIENTS_MAX = 1_000
 # A *revision* is a version of the simulator's rules. A saved run must replay exactly, so it keeps using the revisions
 # under which it was saved. A run that was saved without revision numbers uses revision 1.
 # Since script revision 2, script commands have the same preconditions and retries as in a live lab (a cluster of real
-# processes). `script_revision_1.py` has the old rules.
+# processes). `scripting.script_revision_1` has the old rules.
 # Since revision 3, a run outlasts the script's faults, and a repeated `heal` does not end `every` commands.
 SCRIPT_REVISION = 3
 # Gossip revision 2 allowed `rumour`, `tune` and `undo` commands in a fault schedule. It also made any run with a

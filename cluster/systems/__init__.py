@@ -1,4 +1,4 @@
-"""Everything for the systems that users bring to `faultline own` and `faultline sim`.
+"""Runs the systems that users bring, in real time (`faultline own`) or in virtual time (`faultline sim` and `app`).
 
 *Message nodes* are programs that exchange Maelstrom messages over standard input and output. *Servers* are real
 servers, such as etcd, which a *server file* describes. Either kind is a *target*. An *adapter* is a user's program that

@@ -1,7 +1,8 @@
 """`Event`, the union of all telemetry events. Screens, invariant monitors and recordings consume them.
 
-Events have three sources: nodes (`node_events`), the supervisor (`supervisor_events`), and the router that carries the
-traffic of user-supplied nodes (`traffic`). The first two kinds are re-exported here.
+Events have three sources, each with a module in `event_types`: nodes (`node_events`), the supervisor
+(`supervisor_events`), and the router that carries the traffic of user-supplied nodes (`traffic`). The first two kinds
+are re-exported here.
 
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.

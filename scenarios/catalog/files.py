@@ -58,7 +58,7 @@ def package_name(directory: Path) -> str:
 
 
 def builtin_summaries() -> tuple[IncidentSummary, ...]:
-    """Return the rows of `seed.toml` and a row for each valid incident copied into `scenarios/`, by family."""
+    """Return the rows of `seed.toml` and a row for each valid incident that a user has added, by family."""
     rows = list(load_incident_summaries())
     listed = {directory_name(row.slug) for row in rows}
     for file in builtin_spec_files():

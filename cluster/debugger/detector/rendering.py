@@ -1,6 +1,6 @@
 """Renders claims about the failure detector as English text.
 
-Importing this module registers its renderers with `causes.rendering`.
+Importing this module registers its renderers with `answers.rendering`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Renders claims about gossip as English text.
 
-Importing this module registers its functions with `causes.rendering`. The rendered text uses the spelling "rumor",
+Importing this module registers its functions with `answers.rendering`. The rendered text uses the spelling "rumor",
 while identifiers use `rumour`.
 """
 

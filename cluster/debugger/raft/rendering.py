@@ -1,6 +1,6 @@
 """Renders the Raft claims as English text.
 
-Importing this module registers its functions with `causes.rendering`.
+Importing this module registers its functions with `answers.rendering`.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ A line about a `Turn` has two parts, which are rendered separately:
 - The *input* says what prompted the action, as in "n1 sends m7 after receiving m5".
 - The *effects* say what changed, as in "acts as leader of term 3".
 
-Importing this module registers the functions with `causes.rendering`.
+Importing this module registers the functions with `answers.rendering`.
 """
 
 from __future__ import annotations

@@ -1,1 +1,4 @@
-"""The parts of the supervisor that differ for user-supplied nodes (`faultline own`). Other labs never import them."""
+"""Runs a user's system in real time (`faultline own`): the parts of the supervisor that differ for it.
+
+Other labs never import this package.
+"""

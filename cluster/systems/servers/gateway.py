@@ -1,6 +1,6 @@
 """Carries the workload's requests to the servers under test, such as the members of an etcd cluster.
 
-The workload (`maelstrom.clients.Clients`) sends its requests as JSON messages in Maelstrom's format, and
+The workload (`clients.requests.Clients`) sends its requests as JSON messages in Maelstrom's format, and
 records the responses in the history. For each server, one of two components translates these messages to the server's
 own protocol:
 - A *built-in client*, which exists for etcd, Redis and Consul.

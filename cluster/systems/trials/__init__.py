@@ -1,4 +1,4 @@
-"""`faultline app`: tries every fault at every request of an application, and keeps the results in a table.
+"""Tries every fault at every request of an application, and judges each try as a cell of a table (`faultline app`).
 
 1. The *baseline* is a run without faults. `runs` has what both `simulated` and `real_time` report about a run.
 2. `units` joins its requests into *units*: a transaction, or else the requests that a program has sent at once.

@@ -136,7 +136,7 @@ def _describe(seed: int, first: list[Output], second: list[Output], kind: Target
 
 
 def _decode_packet(output: Output, secrets: tuple[str, ...]) -> Output:
-    """Make a packet readable. `servers.host` describes the format."""
+    """Make a packet readable. `servers.networking.host` describes the format."""
     if output.is_summary:
         return output
     kind, socket, *words = output.line.decode().split(" ")

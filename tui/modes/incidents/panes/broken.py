@@ -1,4 +1,4 @@
-"""The pane for the broken run. The module `run_panel` draws it."""
+"""The pane for the broken run. The module `drawings.run_panel` draws it."""
 
 from __future__ import annotations
 

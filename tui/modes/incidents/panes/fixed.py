@@ -1,4 +1,4 @@
-"""The pane that shows the run of an incident with its fix applied. `run_panel` draws it."""
+"""The pane that shows the run of an incident with its fix applied. `drawings.run_panel` draws it."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Draws the narration of the incident screens: a sentence or two on the current state, and what to press next.
 
-This module chooses what to narrate, and builds the text for the catalog and the next run. `progress_text` describes a
-run in progress, and `result_text` describes finished runs.
+This module chooses what to narrate, and builds the text for the catalog and the next run. `wording.progress_text`
+describes a run in progress, and `wording.result_text` describes finished runs.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     rumour = select_rumour(view, ui)
     steps: tuple[hints.Step, ...] = (hints.START_RUMOUR,)
     if rumour is None:
-        text, style = Span(_predict(view))
+        text, style = _predict(view), ""
     else:
         reach = measure_reach(view, rumour)
         text, style = describe_reach(view, reach)
