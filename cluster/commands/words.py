@@ -127,7 +127,7 @@ def incomplete_command(line: str, expected: str) -> IncompleteCommand:
 
 def did_you_mean(text: str, choices: Iterable[str]) -> str:
     """Return a " (did you mean …?)" suffix with the name in `choices` that is closest to `text`, or ""."""
-    known = {name.lower(): name for name in choices}
+    known = {name.lower(): name for name in choices if name}  # "" stands for an omitted value
     role = _ROLE_SYNONYMS.get(text.lower(), "")
     close = (
         [role] if role.partition(".")[0] in known else difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)

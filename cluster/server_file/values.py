@@ -20,7 +20,8 @@ def parse_choice(text: str, choices: Collection[str], path: str, key: str) -> st
 
 def suggest(text: str, known: Collection[str]) -> str:
     """Return a suffix for an error message: the closest of the `known` names, or else all of them."""
-    return did_you_mean(text[:100], known) or (f" (choose from {', '.join(known)})" if known else "")
+    names = [name for name in known if name]
+    return did_you_mean(text[:100], names) or (f" (choose from {', '.join(names)})" if names else "")
 
 
 def parse_timeout(path: str, key: str, text: str) -> Micros:

@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX, TOML_KEY_CHARS_MAX
-from cluster.text.plaintext import locate_json_error
+from cluster.text.plaintext import locate_json_error, look_alike_hint
 
 T = TypeVar("T")
 _TOO_DEEP = f"a value is nested deeper than the limit of {NESTING_MAX} levels"
@@ -51,11 +51,15 @@ class DocumentError(UsageError):
 
 
 class TomlSyntaxError(DocumentError):
-    """The text is not TOML. If it ends inside a value, `column` is 0 and `line` is where that statement starts."""
+    """The text is not TOML. If it ends inside a value, `column` is 0 and `line` is where that statement starts.
 
-    def __init__(self, line: int, column: int, reason: str) -> None:
-        super().__init__(line, reason)
+    `hint` names a typographic or invisible character in that line, or is "". `reason` ends with it.
+    """
+
+    def __init__(self, line: int, column: int, reason: str, hint: str) -> None:
+        super().__init__(line, reason + hint)
         self.column = column
+        self.hint = hint
 
 
 def parse_toml(text: str) -> dict[str, Any]:
@@ -70,9 +74,25 @@ def parse_toml(text: str) -> dict[str, Any]:
         # allow(prose): tomllib gives the position only in its message
         reason, _, position = str(error).rpartition(" (at ")
         line, column = map(int, re.findall(r"\d+", position) or (last_statement_line, 0))
-        raise TomlSyntaxError(line, column, reason) from None
+        hint = look_alike_hint(_blank_free_text(text).split("\n")[line - 1].removesuffix("\r"))
+        raise TomlSyntaxError(line, column, reason, hint) from None
     _check_key_lengths(document, "")
     return document
+
+
+def _blank_free_text(text: str) -> str:
+    """Replace comments and strings with spaces, because a typographic character is valid there.
+
+    An unterminated string stays, since its closing quote may be such a character.
+    """
+
+    def blank(token: re.Match[str]) -> str:
+        is_closed_string = token.lastgroup == "string" and token[0][1:].endswith(token[0][0])
+        if is_closed_string or token.lastgroup == "comment":
+            return re.sub(r"[^\n]", " ", token[0])
+        return token[0]
+
+    return re.sub(_TOML_LEXEME, blank, text, flags=re.DOTALL)
 
 
 def _check_key_lengths(value: object, path: str) -> None:

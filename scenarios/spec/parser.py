@@ -17,7 +17,6 @@ import msgspec
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_limits import SPEC_NUMBER_MAX
-from cluster.text.plaintext import look_alike_hint
 from cluster.text.schema import SchemaCheck
 from scenarios.spec.aliases import ALIASES, convert_to_internal_names, path_as_written
 from scenarios.spec.consistency import numbered_process_names, spec_errors
@@ -87,7 +86,7 @@ def check_spec(text: str, file: str) -> SpecCheck:
     try:
         document = parse_toml(text)
     except DocumentError as error:
-        return SpecCheck(file, None, (Problem(file, error.line, "", error.reason + _syntax_hint(error, text)),))
+        return SpecCheck(file, None, (Problem(file, error.line, "", error.reason + _format_column(error)),))
     spellings = convert_to_internal_names(document)
     for setting in document["toggle"] if isinstance(document.get("toggle"), list) else ():
         if isinstance(setting, dict):
@@ -130,12 +129,11 @@ def _with_implied_allowed_values(spec: IncidentSpec) -> IncidentSpec:
     return msgspec.structs.replace(spec, settings=settings)
 
 
-def _syntax_hint(error: DocumentError, text: str) -> str:
-    """Return the column of a syntax error, and a hint if its line has a look-alike character."""
-    if not isinstance(error, TomlSyntaxError):
-        return ""
-    column = f" (column {error.column})" if error.column else ""
-    return column + look_alike_hint(text.split("\n")[error.line - 1])
+def _format_column(error: DocumentError) -> str:
+    """Return the column of a syntax error, unless its hint names a column already."""
+    if isinstance(error, TomlSyntaxError) and error.column and not error.hint:
+        return f" (column {error.column})"
+    return ""
 
 
 def number_errors(value: object, key: str = "") -> Iterator[str]:

@@ -80,7 +80,7 @@ def test_every_command_prints_its_help(base):
         assert usage.startswith(" ".join(("Usage: faultline", *words)))
 
 
-@pytest.mark.parametrize("command", ["own", "examples", "new"])
+@pytest.mark.parametrize("command", ["help", "own", "examples", "new"])
 def test_help_names_installed_pages_of_the_manual(base, command):
     pages = re.findall(r"\S+\.md", base.run(base.script, command, "--help"))
     assert pages

@@ -30,6 +30,7 @@ from cluster import __version__
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError, innermost_error
 from cluster.processes.limits import describe_limit_error
 from cluster.runtime.garbage_collection import imports_without_gc
+from cluster.runtime.manual import locate_page
 from cluster.runtime.platform.system import IS_WINDOWS  # allow(platform): only to report that Windows is not supported
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 from scenarios.packs.registry import REGISTRY
@@ -47,7 +48,8 @@ Examples:
   faultline pair stale-lock-holder   compare an incident with its fix
   faultline debug 4 --calm           step through an election
   faultline sim ./node.py            test your own nodes
-  faultline app shop.toml            try every fault at every request
+  faultline examples lab             copy all examples into lab/
+  faultline app lab/shop.toml        try every fault at every request
   faultline own db=127.0.0.1:5432    test your application and its server
   faultline live --lines             plain-text output for screen readers
   echo 'at 3 crash leader' | faultline live --headless --script -
@@ -57,23 +59,22 @@ For a command's options: faultline drill --help, or faultline help drill
 To run the tests in a checkout: ./faultline test [--exhaustive] [ARGS]
 """
 
-_MORE_HELP = (
-    ("faultline help drill", "Show a command's options and examples."),
-    ("faultline --help-all", "Describe every command, with examples."),
-    ("faultline --version", "Show the version."),
-)
-# `--help` must fit in 24 rows. It describes these commands, and names the others, except those for authors.
-_MAIN_COMMANDS = ("live", "menu", "drill", "talk", "demo", "debug", "sim", "app", "own")
-_AUTHORS_HEADING = "For incident authors and maintainers"
+# `--help` must fit in 24 rows. It describes these commands, and says how many others `--help-all` has.
+_MAIN_SECTIONS = {
+    "Learn and train": ("live", "menu", "drill", "demo", "talk"),
+    "Test and debug": ("examples", "app", "own", "sim", "debug", "check"),
+}
+_FIRST_STEP = "First step: run `faultline`, which starts five nodes. Then press ? for help."
+_MANUAL = f"Manual: {locate_page('docs/README.md')}"
 
 # The command list in `--help-all`: heading -> command -> summary.
 HELP_SECTIONS = {
     "Live cluster": {
-        "live": "Start a cluster and its dashboard (the default command).",
+        "live": "Start a Raft cluster, and break it from a dashboard.",
         "menu": "Choose a drill, talk, incident, server or past result.",
         "own": "Inject faults into your nodes or servers, in real time.",
-        "examples": "List or copy the example nodes for `faultline own`.",
-        "attach": "Attach to a running lab.",
+        "examples": "List or copy example nodes, servers, an app and drills.",
+        "attach": "Attach to a running cluster, send it commands, or stop it.",
         "recover": "Rebuild a cluster from one surviving node's data.",
     },
     "Incidents and demos": {
@@ -86,7 +87,7 @@ HELP_SECTIONS = {
     },
     "On-call drills": {
         "drill": "Practice on-call response to an incident and get a score.",
-        "drills": "List past drills and the incidents due for practice.",
+        "drills": "List your past drills and what is due, or compare scores.",
     },
     "Simulation and debugging": {
         "sim": "Search for bugs in a simulation of Raft, or of your system.",
@@ -94,9 +95,9 @@ HELP_SECTIONS = {
         "debug": "Step through a run, trace causes, and branch from any step.",
     },
     "Recordings and histories": {
-        "replay": "Replay a recording, with pause, step and seek.",
-        "export": "Export a recording as JSON Lines.",
-        "check": "Check client histories, or the log of a Raft's tests.",
+        "replay": "Replay a recording or a repro, with pause, step and seek.",
+        "export": "Export a recording as events, a client history or a script.",
+        "check": "Check a client history or a Raft test log for violations.",
     },
     "Setup and tools": {
         "doctor": "Check this machine for missing requirements.",
@@ -104,9 +105,9 @@ HELP_SECTIONS = {
         "completion": "Print the shell completion script.",
         "compile": "Compile the simulator, to make long sweeps faster.",
     },
-    _AUTHORS_HEADING: {
+    "For incident authors and maintainers": {
         "new": "Create a small working incident with a drill.",
-        "validate": "Check an incident's spec and modules for errors.",
+        "validate": "Check an incident's files, or run a server drill's causes.",
         "matrix": "Test an incident's mitigations one at a time.",
         "meta": "Run variations of an incident and check their verdicts.",
         "verify": "Verify a finished incident run against its records.",
@@ -162,16 +163,22 @@ class LazyCommandGroup(click.Group):
         formatter.write_paragraph()
         with formatter.indentation():
             formatter.write_text(self.get_short_help_str(limit=formatter.width))
-        with formatter.section("Main commands"):
-            formatter.write_dl([(name, self.HELP[name]) for name in _MAIN_COMMANDS])
-        omitted = {*_MAIN_COMMANDS, *HELP_SECTIONS[_AUTHORS_HEADING]}
-        with formatter.section("Other commands"):
-            formatter.write_text(", ".join(sorted(self.HELP.keys() - omitted)))
-        with formatter.section("More help"):
-            formatter.write_dl([(with_launcher_name(line), summary) for line, summary in _MORE_HELP])
+        # Unlike `write_text`, `write` leaves a line whole if it fits the terminal.
+        formatter.write(f"  {with_launcher_name(_FIRST_STEP)}\n")
+        shown = [name for names in _MAIN_SECTIONS.values() for name in names]
+        width = max(map(len, shown))
+        for heading, names in _MAIN_SECTIONS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name.ljust(width), self.HELP[name]) for name in names])
+        hidden_count = len(self.HELP) - len(shown)
+        more_help = (
+            "A command's options and examples: faultline help COMMAND\n"
+            f"{hidden_count} more commands, for incidents, recordings and setup: faultline --help-all"
+        )
+        formatter.write(f"\n{with_launcher_name(more_help)}\n{_MANUAL}\n")
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        self.epilog = with_launcher_name(self.epilog or "")
+        self.epilog = with_launcher_name(EXAMPLES) + _MANUAL
         super().format_epilog(ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -221,7 +228,9 @@ def _print_full_help(ctx: click.Context, _option: click.Parameter, is_requested:
         ctx.exit()
 
 
-@click.group(cls=LazyCommandGroup, context_settings={"help_option_names": ["-h", "--help"]}, epilog=EXAMPLES)
+@click.group(
+    cls=LazyCommandGroup, options_metavar="[--version]", context_settings={"help_option_names": ["-h", "--help"]}
+)
 @click.version_option(__version__, prog_name="faultline")
 @click.option("--help-all", is_flag=True, expose_value=False, callback=_print_full_help, help="Show every command.")
 @click.help_option("-h", "--help", help="Show the main commands.")

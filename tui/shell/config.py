@@ -25,7 +25,6 @@ from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
 from cluster.text.output_files import replacing
-from cluster.text.plaintext import look_alike_hint
 from tui.state import COMMAND_HISTORY_MAX
 
 CONFIG_FILE_NAME = "config.toml"
@@ -246,7 +245,7 @@ def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, ob
                 return {}, [*complaints, f"{error.location(str(path))}: {error.reason}; ignoring the file"]
             number = error.line
             line = lines[number - 1]
-            expected = f'expected one NAME = "VALUE" line per setting{look_alike_hint(line)}'
+            expected = f'expected one NAME = "VALUE" line per setting{error.hint}'
             complaints.append(f"{path}:{number}: cannot parse {line.strip()[:60]!r}: {expected}")
             lines[number - 1] = ""
 

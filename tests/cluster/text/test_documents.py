@@ -57,6 +57,24 @@ def test_toml_syntax_error_has_its_position(text, line, column):
     assert (raised.value.line, raised.value.column) == (line, column)
 
 
+@pytest.mark.parametrize(
+    ("line", "hint"),
+    [
+        ("b =\u00a01", "; column 4 has a no-break space, expected a space"),
+        ('b = ["–",\u00a0"x"]', "; column 10 has a no-break space, expected a space"),
+        ('b = "x”', '; column 7 has a right double quotation mark, expected "'),
+        ("b = tr\u200bue", "; column 7 has a zero width space, expected nothing"),
+        ('b = "–" 1  # “why”', ""),
+        ("b = ?\r", ""),
+    ],
+)
+def test_toml_syntax_error_names_a_look_alike_outside_strings_and_comments(line, hint):
+    with pytest.raises(TomlSyntaxError) as raised:
+        parse_toml(f'a = """\n“x”"""\n{line}\n')
+    assert (raised.value.line, raised.value.hint) == (3, hint)
+    assert raised.value.reason.endswith(hint)
+
+
 @given(SYNTAX, st.integers(NESTING_MAX - 1, NESTING_MAX + 2), st.booleans())
 def test_json_nesting_is_measured_outside_strings(text, depth, as_object):
     value = text

@@ -16,7 +16,8 @@ from cluster.sim.sweep.options import parse_fault_kinds
 from cluster.systems.server_spec import build_server_spec
 from cluster.systems.sim.plan import build_plan
 from cluster.telemetry.specs import UserNodeOptions
-from tui.cli import COMMAND_MODULES, HELP_SECTIONS, run
+from tui.cli import COMMAND_MODULES, HELP_SECTIONS, LazyCommandGroup, run
+from tui.cli.launcher_name import LAUNCHER_PATH_VARIABLE
 from tui.cli.own.options import parse_nemesis
 
 
@@ -93,14 +94,29 @@ def test_fault_alias_produces_the_same_trace(capsys: pytest.CaptureFixture[str])
     assert len(hashes) == 1
 
 
-def test_help_fits_one_screen_and_omits_only_the_commands_for_authors(monkeypatch, capsys) -> None:
+@pytest.mark.parametrize("launcher", ["faultline", "./faultline"])
+def test_help_fits_one_screen_with_a_first_step_and_accounts_for_every_command(launcher, monkeypatch, capsys) -> None:
     monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("PATH", "")
+    monkeypatch.setenv(LAUNCHER_PATH_VARIABLE, launcher)
     assert run(["--help"]) == 0
     text = capsys.readouterr().out
     assert len(text.splitlines()) < 24  # the prompt needs a row
-    assert "--help-all" in text
-    omitted = COMMAND_MODULES.keys() - set(re.findall(r"\w+", text))
-    assert omitted == {"new", "validate", "matrix", "meta", "verify", "bench", "screenshots"}
+    assert f"First step: run `{launcher}`" in text
+    assert text.endswith("Manual: docs/README.md\n")
+    described = set(re.findall(r"^  (\w+)  +[A-Z].*\.$", text, re.MULTILINE))
+    assert {"live", "menu", "drill", "examples", "app", "own", "sim"} <= described <= COMMAND_MODULES.keys()
+    assert re.search(rf"\n{len(COMMAND_MODULES) - len(described)} more commands.* {launcher} --help-all\n", text)
+
+
+@pytest.mark.parametrize(("name", "use"), [("export", "script"), ("validate", "server drill"), ("examples", "servers")])
+def test_summary_names_a_command_s_other_uses(name: str, use: str) -> None:
+    assert use in LazyCommandGroup.HELP[name]
+
+
+def test_benchmark_summaries_are_whole(capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["bench", "--help"]) == 0
+    assert "..." not in capsys.readouterr().out.partition("Commands:")[2]
 
 
 @pytest.mark.parametrize("line", ["--help-all", "help test"])

@@ -41,10 +41,12 @@ from tui.option_types import Duration
 
 EPILOG = """\b
 Examples:
-  faultline examples app                       copy the examples to app/
-  faultline app app/shop.toml                  find a shop's double charge
+  faultline examples lab                       copy all examples into lab/
+  faultline app lab/shop.toml                  find a shop's double charge
   faultline app app.toml --only "POST /charges"
   faultline app app.toml --only "worker to db … crash" --real-time
+
+Exit codes: 0 passed, 1 violation, 2 usage error, 3 inconclusive or vacuous, 4 environment failure.
 """
 _DURATION_MAX_US: Micros = 1_200 * SECOND  # the work and a pause together must fit in a simulated run of an hour
 
@@ -128,7 +130,7 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     for name in (name for name, value in params.items() if MASK in value):  # copied from a suggested command
         print_error(f"--param {name}: if {MASK} stands for a secret, replace it with the real value", GOOD)
     if not is_server_file(path):
-        raise UsageError(f"{path} is not a server file (FILE.toml); for an example, run `faultline examples app`")
+        raise UsageError(f"{path} is not a server file (FILE.toml); for an example, run `faultline examples lab`")
     file = load_servers(path, NO_WORKLOAD, params)
     check_file(file)
     tokens = kind_of(file).list_tokens()  # a cell's name has them masked

@@ -70,6 +70,8 @@ With a server file, or the name of a shipped one, simulate real servers:
   faultline sim etcd --faults crash,power
   faultline sim etcd --explore 10m
   faultline sim --repro repro-db-acked-3.json db.toml --log-dir logs
+
+Exit codes: 0 passed, 1 violation, 2 usage error, 3 inconclusive or vacuous, 4 environment failure.
 """
 # The options of `faultline own` that apply to a simulated program: parameter name -> a help text, if it differs.
 _PROGRAM_OPTIONS = {
@@ -285,7 +287,10 @@ def command(
     as_json: bool,
     **_program_options: object,
 ) -> int:
-    """Run a simulated cluster under faults and check its invariants.
+    """Search for bugs in a simulation of Raft, or of your system.
+
+    Without an argument, simulate the built-in Raft cluster under faults, and check its invariants. PROGRAM is your own
+    node, SERVER is a shipped server file such as etcd, and FILE.toml describes your own servers or application.
 
     Each seed is one deterministic run. Failing runs are saved as repro files; the first failure of each check is
     minimized. For a PROGRAM, experiments then find the messages and faults that cause it.

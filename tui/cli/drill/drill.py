@@ -22,8 +22,6 @@ from typing import TYPE_CHECKING, Literal, get_args
 import click
 
 from cluster.core.errors import UsageError
-from cluster.text.input_files import read_script
-from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from scenarios.run.time_scale import measure_scale
 from tui.cli.completers import THEME_OPTION, complete, list_causes, list_incidents, list_systems
 from tui.cli.drill.choice import (
@@ -34,6 +32,7 @@ from tui.cli.drill.choice import (
 )
 from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
 from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
+from tui.cli.drill.script import DrillScript
 from tui.cli.drill.server_choice import choose_next_system, choose_server_drill, save_causes
 from tui.cli.drill.text_mode import run_text_drill
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
@@ -55,7 +54,6 @@ if TYPE_CHECKING:
     from scenarios.drill.engine.resumable import ClaimedCheckpoint
     from scenarios.drill.servers.loading.definition import ServerDrill
     from scenarios.drill.trainee.actions import DrillAction
-    from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions
     from tui.web.settings import ShareSettings
 
@@ -70,8 +68,8 @@ _FAMILY_HELP = (
     "such as restore."
 )
 _CAUSE_HELP = (
-    "Select one of the incident's root causes, which `faultline show SLUG` lists.  [default: random; with SLUG or "
-    "--seed, the original cause]"
+    "Select one of the incident's root causes, which `faultline show SLUG` lists. With servers, select a cause from "
+    "their causes file.  [default: random; with SLUG or --seed, an incident's original cause]"
 )
 _SERVERS_HELP = (
     "Repair real servers from a real shell: postgres, redis, etcd, patroni, or your own NAME.toml. "
@@ -152,7 +150,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
 @click.argument(
     "slug",
     nargs=-1,
-    metavar="[SLUG]",
+    metavar="[SLUG | SYSTEM | FILE.toml]",
     callback=_resolve_slug,
     shell_complete=complete(list_systems, list_incidents, files=True),
 )
@@ -232,8 +230,8 @@ def command(
     """Practice on-call response to an incident and get a score.
 
     After you are paged, you investigate, mitigate and resolve the incident. SLUG is an incident's name or number, or
-    the path of its directory. To repair real servers, give postgres, redis, etcd or patroni instead. To repair your
-    own application, give the TOML file that `faultline app` runs: its outages are generated.
+    the path of its directory. To repair real servers, give a SYSTEM: postgres, redis, etcd or patroni. To repair your
+    own application, give the FILE.toml that `faultline app` runs: its outages are generated.
 
     Without SLUG, your first drill is a --lab drill, on the cluster from the tour. Next come the real servers that this
     machine can run, one drill each. After that, you get an incident that is new to you or due for practice, and its
@@ -290,10 +288,12 @@ def command(
         servers = choose_next_system()
     requested_seed = seed
     seed = choose_seed(seed)
+    drill_script = DrillScript.read(script) if script else None
     server_drill = None
     if servers is not None:
+        check_script = partial(drill_script.check_before_baseline, level=level) if drill_script else None
         server_drill = choose_server_drill(
-            servers, requested_seed, seed, cause, family, has_script=bool(script), params=param
+            servers, requested_seed, seed, cause, family, has_script=bool(script), params=param, check=check_script
         )
         spec = build_spec(server_drill)
         blind = cause in ("", "random", server_drill.code) or share is not None
@@ -301,7 +301,7 @@ def command(
         spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab, cause=cause)
     runs_path = ensure_runs_dir(runs)
     plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0, server_drill)
-    actions = _read_actions(script, spec, plan) if script else ()
+    actions = drill_script.parse(spec, plan) if drill_script else ()
     if resumed is None:
         plan = adapt_plan_to_script(spec, plan, actions)
     urls: dict[str, tuple[str, ...]] = {}
@@ -537,25 +537,6 @@ def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> s
             "drill PATH --join`"
         ) from None
     return slug
-
-
-def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
-    """Read and parse a drill script. Raise `UsageError` if it is invalid or too large."""
-    from cluster.commands.script import SCRIPT_LINES_MAX
-    from scenarios.drill.trainee.actions import parse_drill_script
-
-    name, text = read_script(script)
-    for number, line in enumerate(text.splitlines(), 1):
-        if number > SCRIPT_LINES_MAX:
-            raise UsageError(f"{name}: the script exceeds the limit of {SCRIPT_LINES_MAX:,} lines")
-        if len(line) > DRILL_LINE_CHARS_MAX:
-            raise UsageError(
-                f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters"
-            )
-    actions = parse_drill_script(text, name, spec, plan.choices, plan.former_choices)
-    if not actions:
-        print_progress(f"warning: {name}: the drill script has no commands, so no actions will be taken")
-    return actions
 
 
 def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:

@@ -38,10 +38,15 @@ def choose_server_drill(
     *,
     has_script: bool,
     params: Sequence[str] = (),
+    check: Callable[[ServerDrill], None] | None = None,
 ) -> ServerDrill:
-    """Load the drill of `--servers` and `--param`. The other arguments are those of `choose_incident`."""
+    """Load the drill of `--servers` and `--param`. The other arguments are those of `choose_incident`.
+
+    Measuring an application's baseline takes many seconds. Before that, a draft of the drill is loaded and passed to
+    `check`, so that a mistake in an option is reported at once.
+    """
     from scenarios.drill.report.history import load_all
-    from scenarios.drill.servers.loading.definition import load_server_drill
+    from scenarios.drill.servers.loading.definition import has_causes_file, load_server_drill
     from scenarios.drill.servers.progress import load_next_drill
     from scenarios.spec.causes import RANDOM_CAUSE
 
@@ -60,11 +65,55 @@ def choose_server_drill(
         history = [] if cause else load_all(drills_home())[0]
         return load_next_drill(source, history, effective_seed, family, setup)
 
-    return prepare_servers(source, params, load)
+    def check_draft(setup: Setup) -> None:
+        setup = _assume_baseline(source, setup)
+        if cause[:1].isdigit() and not has_causes_file(source):  # a code counts the causes that the baseline allows
+            draft = load_server_drill(source, effective_seed, family=family, setup=setup)
+        else:
+            draft = load(setup)
+        if check is not None:
+            check(draft)
+
+    return prepare_servers(source, params, load, before_start=check_draft if cause or family or check else None)
+
+
+def _assume_baseline(source: str, setup: Setup) -> Setup:
+    """Return `setup` with a baseline in which the drivers write steadily to every server.
+
+    It yields every cause that a measured baseline could, so a name that it lacks is certainly wrong.
+    """
+    from msgspec.structs import replace
+
+    from scenarios.drill.servers.loading.definition import build_survey_lab
+    from scenarios.drill.servers.own.baseline import Baseline, RouteUsage, TableUsage
+    from scenarios.drill.servers.own.calls import Route
+
+    nodes = build_survey_lab(source, setup).user_nodes
+    assert nodes is not None
+    assert nodes.servers is not None
+    groups = frozenset(server.group for server in nodes.servers.servers)
+    drivers = frozenset(server.group for server in nodes.servers.servers if server.is_driver)
+    routes = [Route(driver, target) for driver in sorted(drivers) for target in sorted(groups)]
+    usage = RouteUsage(rate=1.0, round_trips_per_s=1.0, gap_s=1.0, latency_s=None, is_steady=True)
+    baseline = Baseline(
+        drivers=drivers,
+        routes=dict.fromkeys(routes, usage),
+        customer_path=groups,
+        slowest_s={},
+        usual_errors=frozenset(),
+        background={},
+        tables=tuple(TableUsage(route, "orders", has_inserts=True) for route in routes),
+    )
+    return replace(setup, baseline=baseline)
 
 
 def prepare_servers(
-    source: str, params: Sequence[str], load: Callable[[Setup], ServerDrill], *, tries: bool = True
+    source: str,
+    params: Sequence[str],
+    load: Callable[[Setup], ServerDrill],
+    *,
+    tries: bool = True,
+    before_start: Callable[[Setup], None] | None = None,
 ) -> ServerDrill:
     """Return the drill that `load` chooses. A team's own application runs once before that."""
     import asyncio
@@ -79,6 +128,8 @@ def prepare_servers(
             raise UsageError(f"--param: {name} is masked; replace {MASK} with its value")
     if not uses_drivers(source, setup.params):
         return load(setup)
+    if before_start is not None:
+        before_start(setup)
     return asyncio.run(prepare_drill(source, setup, load, print_progress, tries=tries))
 
 

@@ -66,7 +66,9 @@ _BACKENDS_HELP = (
     "redis=redis-server or mqtt=mosquitto."
 )
 _RUN_OPTIONS = (
-    click.option("--seed", type=click.IntRange(0, 2**32 - 1), help="Workload seed.  [default: random]"),
+    click.option(
+        "--seed", type=click.IntRange(0, 2**32 - 1), help="Seed for random choices, to repeat them.  [default: random]"
+    ),
     click.option(
         "--scale",
         type=DecimalNumber(0.1, 20.0),

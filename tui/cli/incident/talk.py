@@ -37,7 +37,9 @@ if TYPE_CHECKING:
 @click.argument("name", metavar="[NAME|FILE]", required=False, shell_complete=complete(list_talks, files=True))
 @click.option("--list", "list_only", is_flag=True, help="Print the talk's steps, and exit.")
 @click.option("--at", "part", type=click.IntRange(1), default=1, metavar="N", help="Start at the Nth part.")
-@click.option("--rehearse", is_flag=True, help="Run and record the talk without the UI, and report if it is ready.")
+@click.option(
+    "--rehearse", is_flag=True, help="Run and record the talk without the UI, and report whether it is ready."
+)
 @click.option("--recorded", is_flag=True, help="Replay the rehearsal instead of running a cluster.")
 @click.option("--export", metavar="FILE.html", help="Save the talk as a web page that needs no server.")
 @THEME_OPTION

@@ -28,10 +28,10 @@ _GLYPHS = {True: "✓", False: "✗", None: "?"}
 @click.option("--param", multiple=True, metavar="NAME=VALUE", help="With FILE, set a parameter of the server file.")
 @JSON_OPTION
 def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, param: tuple[str, ...], as_json: bool) -> int:
-    """Check the spec and modules of the incident in DIR, and report all errors.
+    """Check an incident's files, or run a server drill's causes.
 
-    DIR can also be a directory of incidents, or the name of a configured incident. This command imports the incident's
-    Python modules.
+    DIR is an incident's directory, a directory of incidents, or the name of a configured incident. This command reports
+    all errors in the spec and in the Python modules, which it imports.
 
     FILE is a server drill's NAME.causes.toml, or your application's file, whose causes are then generated. Each cause
     runs on real servers, for about a minute per repair, to prove that it pages, and that each repair leaves a healthy

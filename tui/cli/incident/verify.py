@@ -23,7 +23,8 @@ from tui.cli.wrapping import wrap_report
 def command(run_dir: Path, incident: str, as_json: bool) -> int:
     """Verify a finished incident run against its raw records.
 
-    The verdict is ERROR if a record was changed, removed or reordered.
+    RUN_DIR is the directory in which `faultline run` saved the run's records. The verdict is ERROR if a record was
+    changed, removed or reordered.
     """
     from cluster.processes.rundir import absolute_path
     from scenarios.catalog import resolve_incident

@@ -22,7 +22,7 @@ from tui.cli.exits import GOOD
     "--end",
     "stop",
     is_flag=True,
-    help="Stop the lab instead of attaching to it.",
+    help="Stop one lab instead of attaching to it. RUN must be a name, because the numbers shift when a lab stops.",
 )
 @click.option(
     "--do",
@@ -45,10 +45,12 @@ def command(
     commands: Sequence[str] = (),
     as_json: bool = False,
 ) -> int:
-    """Attach to a running lab.
+    """Attach to a running lab, send it commands, or stop it.
 
-    RUN is the lab's name or number. You can omit RUN if only one lab is running. If you omit it while several labs
-    are running, they are listed.
+    A lab is a cluster that `faultline live` or `faultline own` started. With --keep, it keeps running after you quit.
+
+    You can omit RUN if only one lab is running. If several are running, they are listed instead, and RUN is a name or a
+    number from that list.
     """
     from cluster.processes.rundir import base_dir, find_running_lab, list_running, other_bases
     from tui.cli.dashboard import is_dumb_terminal, require_terminal
@@ -60,9 +62,18 @@ def command(
         raise UsageError("--do cannot be combined with --observe, --stop, --lines, --theme or --ascii")
     base = base_dir()
     others = [*other_bases(base)]
-    if not run and len(labs := list_running(base, others)) > 1:
-        advice = "pass a lab's name with --stop" if stop else "choose one, for example `faultline attach 1`"
-        raise UsageError("\n".join((f"several labs are running; {advice}:", *asyncio.run(_list_labs(labs)))))
+    labs = list_running(base, others)
+    if stop and not labs:
+        raise UsageError("no lab is running, so there is nothing to stop")
+    if stop and len(labs) > 1 and not run:
+        problem = "several labs are running, so none was stopped; repeat the command with each name"
+        raise UsageError(_format_labs(problem, labs, numbered=False))
+    if stop and run.isdecimal() and all(lab.name != run for lab in labs):
+        problem = "to stop a lab, give its name, because the numbers shift when a lab stops"
+        raise UsageError(_format_labs(problem, labs, numbered=False))
+    if len(labs) > 1 and not run:
+        problem = "several labs are running; choose one, for example `faultline attach 1`"
+        raise UsageError(_format_labs(problem, labs, numbered=True))
     run_dir = find_running_lab(base, run, others, numbered=not stop)
     if stop:
         return asyncio.run(_stop_lab(run_dir))
@@ -89,11 +100,17 @@ async def _stop_lab(run_dir: Path) -> int:
     return GOOD
 
 
-async def _list_labs(labs: Sequence[Path]) -> list[str]:
-    """Return one line per lab, with its number, status and name."""
-    states = await asyncio.gather(*map(_fetch_status, labs))
-    numbered = enumerate(zip(states, labs, strict=True), 1)
-    return align_columns([(f"{number:>3}", state, path.name) for number, (state, path) in numbered])
+def _format_labs(problem: str, labs: Sequence[Path], *, numbered: bool) -> str:
+    """Return `problem`, and one line per lab with its status and name."""
+    states = asyncio.run(_fetch_statuses(labs))
+    rows = []
+    for number, (state, path) in enumerate(zip(states, labs, strict=True), 1):
+        rows.append((f"{number:>3}", state, path.name) if numbered else (f"  {state}", path.name))
+    return "\n".join((f"{problem}:", *align_columns(rows)))
+
+
+async def _fetch_statuses(labs: Sequence[Path]) -> list[str]:
+    return await asyncio.gather(*map(_fetch_status, labs))
 
 
 async def _fetch_status(lab: Path) -> str:

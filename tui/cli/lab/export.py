@@ -36,7 +36,10 @@ from tui.cli.script_report import print_warnings
     help="If the node was restarted, export the input of its Nth process.  [default: 1]",
 )
 def command(file: str, kind: str, node: str, start: int | None) -> int:
-    """Export a recording or a repro file to standard output, as JSON Lines or a script."""
+    """Export a recording as events, a client history, a node's input or a script.
+
+    FILE is a recording, which --record writes, or a repro file saved by `sim`. The result goes to standard output.
+    """
     from cluster.telemetry.history.history_json import to_json_record
 
     if kind == "stdin":

@@ -191,9 +191,10 @@ def command(
     ascii_only: bool,
     share: ShareSettings | None,
 ) -> int:
-    """Start a cluster and its dashboard.
+    """Start a Raft cluster, and break it from a dashboard.
 
-    With --headless, run a script and print a report instead.
+    This is the default command. In the dashboard, ? shows the keys, and q quits. With --headless, run a script and
+    print a report instead.
     """
     if not headless and not lines:
         from tui.cli.dashboard import is_dumb_terminal  # a headless run starts faster without the dashboard

@@ -37,6 +37,9 @@ from tui.cli.launcher_name import with_launcher_name
 def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_json: bool) -> int:
     """Rebuild a cluster from one node's data after permanent quorum loss.
 
+    DIRECTORY is the data directory of the surviving node, which must be stopped. After `faultline live --data DATA`,
+    that of n1 is DATA/n1.
+
     Every entry in the surviving node's log is treated as committed. Writes stored only on the lost nodes cannot be
     recovered.
     """

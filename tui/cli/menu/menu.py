@@ -14,7 +14,7 @@ def command() -> int:
     """Choose a drill, talk, incident, server or past result.
 
     Type to filter the list, and press enter to start an entry. Quitting the entry returns to the menu. In the
-    dashboard, press O to open it.
+    dashboard, press O to open the menu.
     """
     from cluster.lab.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY

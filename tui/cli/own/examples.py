@@ -1,4 +1,4 @@
-"""`faultline examples [DIR]`: list the examples for `faultline own`, or copy them for editing.
+"""`faultline examples [DIR]`: list the example files, or copy them for editing.
 
 Invariant: no existing file is overwritten.
 """
@@ -47,7 +47,7 @@ SERVERS = (
     ("consul", "three Consul servers: Raft and gossip", "consul"),
     ("serf", "three Serf agents: gossip over UDP", "serf"),
     ("redis", "Redis with Sentinel", "redis-server"),
-    ("redis-cluster", "Redis Cluster", "redis-server 7 and redis-cli"),
+    ("redis-cluster", "Redis Cluster", "redis-server 7 or later, and redis-cli"),
     ("patroni", "PostgreSQL under Patroni", "Patroni and etcd"),
     ("postgres", "a single PostgreSQL server", "PostgreSQL"),
 )
@@ -135,6 +135,7 @@ def _is_real_server(program: str) -> bool:
 
 
 _EPILOG = f"""\b
+Tutorial for applications: {locate_page("docs/tutorials/application.md")}
 Tutorial for nodes: {locate_page("docs/tutorials/own-tutorial.md")}
 Guide to servers: {locate_page("docs/guides/servers.md")}
 """
@@ -144,22 +145,23 @@ Guide to servers: {locate_page("docs/guides/servers.md")}
 @click.argument("directory", metavar="[DIR]", type=click.Path(), required=False)
 @JSON_OPTION
 def command(directory: str | None, as_json: bool) -> int:
-    """List the example nodes and server files for `faultline own`, or copy them to DIR.
+    """List the example files, or copy all of them into the directory DIR.
 
-    Existing files are never overwritten.
+    The examples are nodes, server files, an application, and the files of the server drills. DIR is only the
+    destination, as in `faultline examples lab`. It is created if necessary, and existing files are never overwritten.
     """
     if directory is None:
         _print_list(as_json)
     elif directory:
         _copy_and_print(Path(os.path.expanduser(directory)), as_json)
     else:
-        raise UsageError("DIR is empty: pass a destination directory, such as ./nodes")
+        raise UsageError("DIR is empty: pass a destination directory, such as lab")
     return GOOD
 
 
 def _print_list(as_json: bool) -> None:
     lines = align_columns([(example.name, example.description) for example in EXAMPLES])
-    lines += ["", "To copy the examples and see how to run them: faultline examples DIR"]
+    lines += ["", "To copy them all into the directory lab: faultline examples lab"]
     lines.append("A server file also runs by its name: faultline own etcd")
     document = {"examples": [{"name": example.name, "description": example.description} for example in EXAMPLES]}
     print_result(document, lambda: "\n".join(lines), as_json=as_json)
@@ -169,7 +171,7 @@ def _copy_and_print(directory: Path, as_json: bool) -> None:
     resolved = Path(os.path.realpath(absolute_path(directory)))
     require_utf8(resolved)
     copied = copy_examples(directory)
-    lines = [f"Copied {len(copied)} of {len(EXAMPLES)} files to {shlex.quote(str(directory))}.", ""]
+    lines = []
     entries = []
     for example in EXAMPLES:
         run = _format_command(example, directory)
@@ -178,8 +180,23 @@ def _copy_and_print(directory: Path, as_json: bool) -> None:
         if run:
             lines.append(f"  {run}")
         entries.append({"name": example.name, "description": example.description, "copied": is_copied, "command": run})
+    lines += ["", *_summarize_copy(copied, directory)]  # last, because the list is longer than a screen
     document = {"path": str(resolved), "examples": entries}
     print_result(document, lambda: "\n".join(map(mask_controls, lines)), as_json=as_json)
+
+
+def _summarize_copy(copied: list[str], directory: Path) -> list[str]:
+    destination = shlex.quote(os.path.join(directory, ""))
+    if not copied:
+        return [f"Copied nothing: the directory {destination} has all {len(EXAMPLES)} example files already."]
+    if len(copied) == len(EXAMPLES):
+        lines = [f"Copied all {len(EXAMPLES)} example files into the directory {destination}."]
+    else:
+        lines = [f"Copied {len(copied)} of the {len(EXAMPLES)} example files into the directory {destination}."]
+        lines.append("The others were there already, and are unchanged.")
+    if any(name.endswith(".causes.toml") for name in copied):
+        lines.append("The *.causes.toml files reveal the answers of the server drills.")
+    return lines
 
 
 def _format_command(example: Example, directory: Path) -> str | None:

@@ -51,7 +51,8 @@ invariant_option = click.option(
     multiple=True,
     metavar="FILE",
     shell_complete=complete(files=True),
-    help="With PROGRAM: Check each function of this Python file against the states of all nodes. Repeatable.",
+    help="With PROGRAM or servers: Check each function of this Python file against the states of all nodes. "
+    "Repeatable.",
 )
 
 

@@ -77,7 +77,7 @@ at n0. Put the program's own options after `--`. You can replace `maelstrom test
 
 A FILE.toml describes real servers, which faultline starts behind its proxies. SERVER is a shipped
 file: {", ".join(SERVER_NAMES)}. [NAME=]ADDRESS puts a proxy in front of a server that is already running: give
-HOST:PORT, a URL or NAME=PORT. To copy the example nodes and server files, run `faultline examples DIR`.
+HOST:PORT, a URL or NAME=PORT. To copy the examples into lab/, run `faultline examples lab`.
 
 \b
 Guide to servers: {locate_page("docs/guides/servers.md")}

@@ -49,7 +49,9 @@ class BenchmarkGroup(click.Group):
         def run(as_json: bool, **parameters: Any) -> int:
             return _run_benchmark(cmd_name, suite, as_json, parameters)
 
-        return click.Command(cmd_name, callback=run, params=[*suite.PARAMETERS, as_json], help=suite.__doc__)
+        summary = (suite.__doc__ or "").partition("\n")[0]  # click would cut it off at the end of the row
+        params = [*suite.PARAMETERS, as_json]
+        return click.Command(cmd_name, callback=run, params=params, help=suite.__doc__, short_help=summary)
 
 
 @click.command("bench", cls=BenchmarkGroup)

@@ -61,3 +61,20 @@ def test_unusable_directory_is_a_usage_error(directory, capsys, tmp_path):
     (tmp_path / "file").touch()
     assert run(["examples", directory]) == 2
     assert len(capsys.readouterr().err.splitlines()) == 1
+
+
+def test_last_lines_say_what_was_copied_and_where(capsys):
+    def copy():
+        assert run(["examples", "app"]) == 0
+        return capsys.readouterr().out.split("\n\n")[-1].splitlines()
+
+    assert copy() == [
+        f"Copied all {len(NAMES)} example files into the directory app/.",
+        "The *.causes.toml files reveal the answers of the server drills.",
+    ]
+    assert copy() == [f"Copied nothing: the directory app/ has all {len(NAMES)} example files already."]
+    os.remove("app/echo.py")
+    assert copy() == [
+        f"Copied 1 of the {len(NAMES)} example files into the directory app/.",
+        "The others were there already, and are unchanged.",
+    ]
