@@ -28,7 +28,7 @@ _SPEC_CACHE_SIZE = 256
 
 
 def builtin_spec_files() -> Iterator[Path]:
-    return iter(_find_spec_files("*"))
+    return iter(_find_spec_files())
 
 
 def _list_roots() -> tuple[Path, Path]:
@@ -36,14 +36,25 @@ def _list_roots() -> tuple[Path, Path]:
     return _SCENARIOS_DIR, _SCENARIOS_DIR / INCIDENTS_PACKAGE
 
 
-def _find_spec_files(name: str) -> list[Path]:
-    """Return the spec files in the directories that match the pattern `name`, ordered by family and name."""
-    files: dict[Path, Path] = {}
+def _find_spec_files(only_name: str = "") -> list[Path]:
+    """Return the spec files of all incidents, or of the one in a directory `only_name`, ordered by family and name."""
+    files: dict[tuple[str, str], Path] = {}
     for root in _list_roots():
-        for file in root.glob(f"*/{name}/{SPEC_FILE}"):
-            if file.is_file():
-                files.setdefault(file.relative_to(root), file)
-    return [files[path] for path in sorted(files)]
+        with os.scandir(root) as entries:
+            families = [entry for entry in entries if entry.is_dir()]
+        for family in families:
+            for name in [only_name] if only_name else _list_names(family.path):
+                file = f"{family.path}/{name}/{SPEC_FILE}"
+                if os.path.isfile(file):
+                    files.setdefault((family.name, name), Path(file))
+    return [files[key] for key in sorted(files)]
+
+
+def _list_names(directory: str) -> list[str]:
+    try:
+        return os.listdir(directory)
+    except PermissionError:  # such as a `__pycache__` that another user's run has left
+        return []
 
 
 def find_incident_file(directory: Path, name: str) -> Path:

@@ -1,7 +1,7 @@
 """The eleven incident folders of dcd1897, and three specs of 71c7d84b, run unchanged on the current code.
 
-The catalogue finds incidents only below `scenarios/`, so the folders are unpacked over a copy of the source tree, as in
-a user's fork.
+The folders are unpacked into a copy of the source tree, at their old place `scenarios/FAMILY/NAME/`, as in a user's
+fork.
 """
 
 import json
@@ -59,7 +59,7 @@ pytestmark = [pytest.mark.processes]
 
 @pytest.fixture(scope="module")
 def fork(tmp_path_factory):
-    """A copy of the source tree in which the released files replace the current ones."""
+    """A copy of the source tree in which the released files take precedence over the current ones."""
     tree = tmp_path_factory.mktemp("fork")
     shutil.copy(CHECKOUT / "faultline_start.py", tree)
     for package in ("cluster", "scenarios", "tui"):

@@ -4,6 +4,8 @@ import asyncio
 import importlib
 import random
 import runpy
+import subprocess
+import sys
 import tempfile
 from pathlib import Path
 from pkgutil import resolve_name, walk_packages
@@ -23,7 +25,7 @@ from cluster.core.raft.machine import Raft
 from cluster.core.raft.ready import Change, Persisted, Propose, Tick
 from cluster.runtime import native
 from scenarios.card import view
-from tests.architecture.source import sources
+from tests.architecture.source import CHECKOUT, sources
 from tests.released.samples import RELEASES, SECOND, copied
 from tests.released.signatures import find_problem, read_names
 from tests.released.test_exported_names import find_subclasses
@@ -53,6 +55,26 @@ def test_released_names_accept_released_calls(release):
 def test_planted_break_is_found(line, problem):
     name, *parameters = line.split()
     assert problem in find_problem(name, parameters)
+
+
+@pytest.mark.exhaustive
+def test_module_paths_from_before_the_large_move_are_importable():
+    """`module_paths.txt` lists the modules of 0.10.0 whose path has changed since. A new process has none cached."""
+    paths = (CHECKOUT / "tests/released/module_paths.txt").read_text().split()
+    assert len(paths) > 700
+    code = "\n".join(f"import {path}; {path}.__file__" for path in paths)
+    done = subprocess.run([sys.executable, "-"], input=code, cwd=CHECKOUT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.exhaustive
+def test_moved_program_runs_as_under_its_current_path():
+    old, new = (
+        subprocess.run([sys.executable, "-m", path], cwd=CHECKOUT, capture_output=True, text=True, check=False)
+        for path in ("cluster.node", "cluster.lab.node")
+    )
+    assert "usage" in new.stderr
+    assert (old.returncode, old.stderr) == (new.returncode, new.stderr)
 
 
 # ---- the table ------------------------------------------------------------------------------------------------------
@@ -109,7 +131,7 @@ def test_index_is_up_to_date():
 
 def test_moved_module_shares_its_objects_with_the_current_one():
     import scenarios.kit.locks
-    from scenarios.election.stale_lock_holder import locks as current
+    from scenarios.incidents.election.stale_lock_holder import locks as current
     from scenarios.kit import locks
     from scenarios.kit.locks import open_lock
 

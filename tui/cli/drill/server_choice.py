@@ -101,6 +101,7 @@ def _assume_baseline(source: str, setup: Setup) -> Setup:
         customer_path=groups,
         slowest_s={},
         usual_errors=frozenset(),
+        redirecting_routes=frozenset(),
         background={},
         tables=tuple(TableUsage(route, "orders", has_inserts=True) for route in routes),
     )
