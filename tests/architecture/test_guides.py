@@ -37,7 +37,7 @@ _PROGRAMS = {
     "server-tutorial.md": ("native", "gdb"),
 }
 # Nothing on these pages runs in real time, so their sweeps need not delay the tests that do.
-_SIMULATED = ("simulation.md", "own-library.md", "own-state.md", "server-tutorial.md")
+_SIMULATED = ("simulation.md", "own-library.md", "invariants.md", "server-tutorial.md")
 
 
 def _blocks(text: str) -> list[tuple[str, str]]:
