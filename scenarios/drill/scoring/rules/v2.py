@@ -1,8 +1,8 @@
 """Scores a drill under version 2 of the scoring rules, which rewards investigating before changing the service.
 
 The 100 points are divided into the parts in `MAX_POINTS`, and a sibling module computes each part's deductions.
-Penalties, such as the cost of a hint, are then subtracted from the total. `docs/guides/drills.md` states the rules for
-trainees.
+Penalties, such as the cost of a hint, are then subtracted from the total. `docs/reference/scoring.md` states the rules
+for trainees.
 
 Invariant: the score depends only on the `DrillLog`. Once released, these rules do not change; a change needs a new
 version.
