@@ -53,7 +53,7 @@ Python API. `faultline check` detects it, unless another workload has the same o
 `tests/e2e/test_new_workload.py` applies these steps to a copy of the source.
 
 Before you merge, add its requests to `tests/cluster/systems/router/tiny_node.py`, on which the tests run every
-workload. Describe it in `docs/reference/own.md`, `docs/guides/checking.md` and the help of `faultline check`.
+workload. Describe it in `docs/reference/own.md`, `docs/reference/history-formats.md` and the help of `faultline check`.
 """
 
 from __future__ import annotations
