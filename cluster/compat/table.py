@@ -136,7 +136,7 @@ MODULES: Final[dict[str, str]] = {
     "cluster.core.store_node": "cluster.core.ringstore_node",
     "cluster.core.waiting": "cluster.core.proposals",
     "cluster.external": "cluster.systems",
-    "cluster.external.app": "cluster.systems.trials",
+    "cluster.external.app": "cluster.systems.app_cells",
     "cluster.external.lab": "cluster.systems.live",
     "cluster.external.lab.actions": "cluster.external.servers.actions",
     "cluster.external.lab.checkers": "cluster.external.checking.checkers",

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from cluster.core.errors import UsageError
 from cluster.failure_story.diagnosis import Diagnosis
-from cluster.systems.trials.runs import Run, Runner
-from cluster.systems.trials.table import Failure, Table
+from cluster.systems.app_cells.runs import Run, Runner
+from cluster.systems.app_cells.table import Failure, Table
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.output_files import require_writable, write_atomically
 from tui.browser.run_page.page import Page

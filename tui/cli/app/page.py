@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from cluster.systems.trials.story import CellStory
-from cluster.systems.trials.table import Failure, Table
+from cluster.systems.app_cells.story import CellStory
+from cluster.systems.app_cells.table import Failure, Table
 from cluster.text.phrases import format_count
 from tui.browser.run_page.page import escape_text, render_document
 from tui.cli.app import wording

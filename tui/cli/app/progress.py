@@ -7,7 +7,7 @@ import sys
 import time
 from contextlib import suppress
 
-from cluster.systems.trials.sweep import TableSweep
+from cluster.systems.app_cells.sweep import TableSweep
 from cluster.text.phrases import format_count
 from tui.cli.app import wording
 from tui.cli.app.report import format_live_table

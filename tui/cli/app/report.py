@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.runtime.standard_streams import TerminalText
-from cluster.systems.trials.exit_log import ExitLog
-from cluster.systems.trials.story import CellStory
-from cluster.systems.trials.table import Failure, Table
+from cluster.systems.app_cells.exit_log import ExitLog
+from cluster.systems.app_cells.story import CellStory
+from cluster.systems.app_cells.table import Failure, Table
 from cluster.telemetry.verdict import Verdict
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
+from cluster.systems.app_cells.labels import name_statement
 from cluster.systems.decoding.redis import is_blocking
-from cluster.systems.trials.labels import name_statement
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
 

@@ -14,9 +14,9 @@ from typing import Final, NamedTuple
 
 from cluster.failure_story.applications.request_ids import contains_id, find_trail, list_similar_ids
 from cluster.server_file.model import ServerFile
-from cluster.systems.trials.plan import Cell
-from cluster.systems.trials.runs import Run
-from cluster.systems.trials.units import Unit, list_units
+from cluster.systems.app_cells.plan import Cell
+from cluster.systems.app_cells.runs import Run
+from cluster.systems.app_cells.units import Unit, list_units
 from cluster.telemetry.event_types.traffic import RequestRecord
 
 _NEXT_UNITS_MAX: Final = 6  # enough for a retry of the victim's whole task, and too few for the task after it

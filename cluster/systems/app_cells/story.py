@@ -20,10 +20,10 @@ from cluster.failure_story.builder import build_failure_story
 from cluster.failure_story.diagnosis import Diagnosis
 from cluster.failure_story.model import FailureStory
 from cluster.server_file.model import ServerFile
-from cluster.systems.trials.comparison import NO_DIFFERENCE, Comparison, Difference, Kind, select_writes
-from cluster.systems.trials.plan import Cell, Column
-from cluster.systems.trials.runs import Run, format_length
-from cluster.systems.trials.units import Unit
+from cluster.systems.app_cells.comparison import NO_DIFFERENCE, Comparison, Difference, Kind, select_writes
+from cluster.systems.app_cells.plan import Cell, Column
+from cluster.systems.app_cells.runs import Run, format_length
+from cluster.systems.app_cells.units import Unit
 from cluster.telemetry.event_types.traffic import RequestRecord
 from cluster.telemetry.events import FaultEnded, UnexpectedExit
 from cluster.text.durations import format_duration

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.server_file.config import parse_server_file
-from cluster.systems.trials.unseen import DirectPort, list_unseen_routes
+from cluster.systems.app_cells.unseen import DirectPort, list_unseen_routes
 from cluster.systems.workloads import WORKLOADS
 from cluster.telemetry.applications.work import RequestKind
 from tui.cli.app.unseen import explain_unseen

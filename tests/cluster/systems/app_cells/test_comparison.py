@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from cluster.systems.trials.comparison import Comparison
+from cluster.systems.app_cells.comparison import Comparison
 from cluster.telemetry.event_types.traffic import RequestsLogged
-from tests.cluster.systems.trials.test_story import ship
-from tests.cluster.systems.trials.traffic import FILE, Traffic
+from tests.cluster.systems.app_cells.test_story import ship
+from tests.cluster.systems.app_cells.traffic import FILE, Traffic
 
 
 def finish(traffic, is_limited):

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from cluster.systems.app_cells.units import Unit
 from cluster.systems.decoding.redis_access import find_access, is_keyless_write
-from cluster.systems.trials.units import Unit
 from cluster.telemetry.event_types.traffic import RequestRecord
 
 _SHAPE_CHARS_MAX: Final = 30  # about what a row has room for at 80 columns

@@ -16,13 +16,13 @@ from cluster.failure_story.builder import build_failure_story
 from cluster.failure_story.diagnosis import Cause, Diagnosis
 from cluster.server_file.model import ServerFile
 from cluster.sim.sweep.engines import Chunk, Engine
+from cluster.systems.app_cells.exit_log import read_exit_log
+from cluster.systems.app_cells.plan import Cell, build_plan
+from cluster.systems.app_cells.results import Trial, try_cell
+from cluster.systems.app_cells.runs import Fault, Run, Runner
+from cluster.systems.app_cells.story import CellStory, Line, tell_story
+from cluster.systems.app_cells.table import Failure, Table
 from cluster.systems.application.habits import learn_habits, list_silent_workers
-from cluster.systems.trials.exit_log import read_exit_log
-from cluster.systems.trials.plan import Cell, build_plan
-from cluster.systems.trials.results import Trial, try_cell
-from cluster.systems.trials.runs import Fault, Run, Runner
-from cluster.systems.trials.story import CellStory, Line, tell_story
-from cluster.systems.trials.table import Failure, Table
 from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import RunVerdict, Verdict

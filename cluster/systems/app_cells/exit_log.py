@@ -8,7 +8,7 @@ import re
 from typing import Final, NamedTuple
 
 from cluster.server_file.model import Server, ServerFile
-from cluster.systems.trials.runs import Run
+from cluster.systems.app_cells.runs import Run
 from cluster.telemetry.event_types.traffic import StderrLogged
 from cluster.text.plaintext import mask_controls
 

@@ -1,8 +1,8 @@
 """A story's added and missing requests are the real differences between a cell and its baseline."""
 
 from cluster.failure_story.diagnosis import Diagnosis
-from cluster.systems.trials.story import tell_story
-from tests.cluster.systems.trials.traffic import FILE, USER, Traffic
+from cluster.systems.app_cells.story import tell_story
+from tests.cluster.systems.app_cells.traffic import FILE, USER, Traffic
 
 
 def ship(traffic, order, steps=("charged", "shipped")):

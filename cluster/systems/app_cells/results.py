@@ -12,7 +12,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, Micros
 from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
 from cluster.server_file.model import Server, ServerFile
-from cluster.systems.trials.runs import Fault, Run, Runner
+from cluster.systems.app_cells.runs import Fault, Run, Runner
 from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.events import UnexpectedExit

@@ -13,8 +13,8 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.failure_story.diagnosis import Diagnosis, LateResult
 from cluster.failure_story.records import StoryRecords
 from cluster.server_file.model import ServerFile
+from cluster.systems.app_cells.unseen import UnseenRoute
 from cluster.systems.sim.run.outcome import ProgramOutcome
-from cluster.systems.trials.unseen import UnseenRoute
 from cluster.telemetry.applications.activity import Baseline
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged, RequestRecord
 from cluster.telemetry.events import CheckStatusChanged, Event, FaultBegan

@@ -7,14 +7,14 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND
 from cluster.sim.sweep.engines import serial_engine
-from cluster.systems.trials.results import CellResult, judge_run
-from cluster.systems.trials.runs import Run
-from cluster.systems.trials.sweep import TableOptions, TableSweep
+from cluster.systems.app_cells.results import CellResult, judge_run
+from cluster.systems.app_cells.runs import Run
+from cluster.systems.app_cells.sweep import TableOptions, TableSweep
 from cluster.telemetry.applications.work import RequestKind, Work
 from cluster.telemetry.event_types.traffic import RunChecked
 from cluster.telemetry.events import FaultBegan, UnexpectedExit
 from cluster.telemetry.verdict import RunVerdict, Verdict
-from tests.cluster.systems.trials.traffic import DB, FILE, USER, Traffic
+from tests.cluster.systems.app_cells.traffic import DB, FILE, USER, Traffic
 
 UNCHECKED_FILE = replace(FILE, checks=())
 RECOVERED = RequestKind(caller="user", target="db", shape="RPUSH orders", succeeded=11, before=10, after=1)

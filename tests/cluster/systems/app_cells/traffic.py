@@ -6,13 +6,13 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND
 from cluster.lab.supervisor.opened_event import build_opened_event
 from cluster.server_file.model import Check, Server, ServerFile
+from cluster.systems.app_cells.plan import build_plan
+from cluster.systems.app_cells.runs import Run
 from cluster.systems.application.aims import Aim, Aims
 from cluster.systems.application.kinds import Route
 from cluster.systems.application.patterns import Pattern
 from cluster.systems.application.requests import RequestLog
 from cluster.systems.application.work import WorkTally
-from cluster.systems.trials.plan import build_plan
-from cluster.systems.trials.runs import Run
 from cluster.telemetry.event_types.traffic import (
     KIND_USER_NODES,
     PHASE_RUNNING,

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
-from cluster.systems.trials.plan import build_plan
-from cluster.systems.trials.runs import Fault
+from cluster.systems.app_cells.plan import build_plan
+from cluster.systems.app_cells.runs import Fault
 from cluster.telemetry.event_types.traffic import RequestsLogged
+from tests.cluster.systems.app_cells.traffic import FILE, USER, WORKER, Traffic, find_cell
 from tests.cluster.systems.decoding.conversations import resp
-from tests.cluster.systems.trials.traffic import FILE, USER, WORKER, Traffic, find_cell
 
 DEBIT = "UPDATE accounts SET balance = balance - 1 WHERE id = 7"
 

@@ -14,6 +14,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.failure_story.diagnosis import Diagnosis, LateResult
 from cluster.server_file.model import ServerFile
+from cluster.systems.app_cells.runs import Fault, Run
 from cluster.systems.sim.driver import record_into, run_program
 from cluster.systems.sim.plan import SweepPlan, build_plan, choose_setup
 from cluster.systems.sim.repros.repro import Program, ProgramRepro
@@ -22,7 +23,6 @@ from cluster.systems.sim.run.signature import sign
 from cluster.systems.sim.search import lateness
 from cluster.systems.sim.servers.files import SERVER_SEEDS, add_servers
 from cluster.systems.sim.setup import ProgramSetup, check_setup
-from cluster.systems.trials.runs import Fault, Run
 from cluster.telemetry.applications.work import StalledKind
 from cluster.telemetry.events import Event, FaultEnded
 from cluster.telemetry.history.history_line import HistoryLine

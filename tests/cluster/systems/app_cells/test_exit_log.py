@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.server_file.model import Server
-from cluster.systems.trials.exit_log import ExitLog
+from cluster.systems.app_cells.exit_log import ExitLog
 
 OTHERS = [f"test {number} is fine" for number in range(20)]
 

@@ -7,11 +7,11 @@ from string import ascii_lowercase
 
 from cluster.core.types import Micros
 from cluster.server_file.model import ServerFile
-from cluster.systems.trials.exit_log import ExitLog
-from cluster.systems.trials.plan import Cell, Plan
-from cluster.systems.trials.results import CellResult
-from cluster.systems.trials.story import CellStory
-from cluster.systems.trials.unseen import UnseenRoute
+from cluster.systems.app_cells.exit_log import ExitLog
+from cluster.systems.app_cells.plan import Cell, Plan
+from cluster.systems.app_cells.results import CellResult
+from cluster.systems.app_cells.story import CellStory
+from cluster.systems.app_cells.unseen import UnseenRoute
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.phrases import format_count
 

@@ -12,11 +12,11 @@ import msgspec
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.server_file.model import Server, ServerFile
+from cluster.systems.app_cells.labels import list_former_names, name_rows, name_statement
+from cluster.systems.app_cells.runs import Fault, Run
+from cluster.systems.app_cells.units import Unit, list_units
 from cluster.systems.application.patterns import Pattern, Write
 from cluster.systems.application.points import Point
-from cluster.systems.trials.labels import list_former_names, name_rows, name_statement
-from cluster.systems.trials.runs import Fault, Run
-from cluster.systems.trials.units import Unit, list_units
 from cluster.text.phrases import format_ordinal
 
 

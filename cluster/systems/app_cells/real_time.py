@@ -19,9 +19,9 @@ from cluster.lab.session.recording import Recording
 from cluster.processes.cleaner import temporary_directory
 from cluster.reports.user_node_report import derive_user_node_verdict
 from cluster.server_file.model import ServerFile
+from cluster.systems.app_cells.runs import Fault, Run
+from cluster.systems.app_cells.unseen import DirectPort, list_unseen_routes
 from cluster.systems.servers.bypasses import sample_sockets
-from cluster.systems.trials.runs import Fault, Run
-from cluster.systems.trials.unseen import DirectPort, list_unseen_routes
 from cluster.telemetry.event_types.traffic import PHASE_FAILED, PHASE_FINISHED, PHASE_RUNNING, PHASE_STARTING
 from cluster.telemetry.events import Event, FaultEnded
 from cluster.telemetry.specs import LabSpec
