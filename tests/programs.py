@@ -74,7 +74,7 @@ def _find_python_header(name: str) -> str | None:
 
 
 def _find_native_runtime(_name: str) -> str | None:
-    from cluster.systems.sim.runtimes.native.build import explain_unavailable, find_build
+    from cluster.user_systems.sim.runtimes.native.build import explain_unavailable, find_build
 
     return None if explain_unavailable() else str(find_build().directory)
 

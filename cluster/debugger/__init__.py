@@ -15,8 +15,9 @@ Terms:
 Start with `debugger`, which executes the commands. It and the subpackages `traces`, `answers`, `search`, `diagrams` and
 `exports` know only messages, losses, timers, faults and causality. Each protocol adds its claims, search patterns and
 questions through an `explainer.Explainer`: see `raft`, `gossip` and `detector`. The subpackage `built_in` combines
-these three for the built-in cluster, and `systems` traces users' nodes and servers.
+these three for the built-in cluster, and `user_systems` traces users' nodes and servers.
 
 Invariant: an answer contains only causes that the trace records, each with a step that the debugger can go to.
-Users' nodes do not report why they send a message, so their trace records inferred causes (see `systems.explainer`).
+Users' nodes do not report why they send a message, so their trace records inferred causes (see
+`user_systems.explainer`).
 """

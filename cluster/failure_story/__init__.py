@@ -12,7 +12,7 @@ How a line gets onto the screen, with "1.6 s  n0 loses power" as the example:
    marks the causes that reruns have found, and `remarks` counts what is left out. `milestones` adds the rare states
    that the accused server has logged.
 6. `layout` formats the `FailureStory` (see `model`) for the terminal and `why violation`. The page and the debugger
-   draw it themselves, and `cluster.debugger.systems.steps` finds the debugger's step for each line.
+   draw it themselves, and `cluster.debugger.user_systems.steps` finds the debugger's step for each line.
 
 `cluster.telemetry.run_story` is different: it lists every action of a run with its effects, while the run continues.
 

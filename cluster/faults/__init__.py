@@ -49,8 +49,8 @@ Other faults need more:
   larger of two overlapping values applies. If the last argument is a time, set `ends_with_time`, or it is read as the
   fault's duration. Use every argument in `example`: `tests/cluster/commands/test_verbs.py` checks that `canonical`
   keeps them. If the fault is random, either make these arguments optional or generate them in
-  `cluster/sim/faults/schedule.py` and `cluster/systems/sim/plan.py`.
-- A change to a message's body: follow `corrupt` in `cluster/systems/maelstrom/network.py`.
+  `cluster/sim/faults/schedule.py` and `cluster/user_systems/sim/plan.py`.
+- A change to a message's body: follow `corrupt` in `cluster/user_systems/maelstrom/network.py`.
 - A clock or disk fault: add its command to `Fault` in `cluster/commands/model.py`, its field to `NodeFault`, and its
   case to `cluster/faults/fault_table.py`. Apply it wherever `skew_us` or `disk_delay_us` is read, and declare only
   those runtimes in `labs` and `simulated_in`.

@@ -1,1 +1,1 @@
-"""The supervisor's entry point, for a built-in lab (`cluster.lab.supervisor`) or a user's (`cluster.systems.live`)."""
+"""The supervisor's entry point, for a built-in lab (`lab.supervisor`) or a user's (`user_systems.live`)."""

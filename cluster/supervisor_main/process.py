@@ -208,8 +208,10 @@ async def _serve(
         start = partial(_start_built_in_lab, lab)
     else:
         with imports_without_gc():
-            from cluster.systems.live.executor import UserNodeExecutor  # a built-in lab starts faster without these
-            from cluster.systems.live.lab import UserNodeLab
+            from cluster.user_systems.live.executor import (
+                UserNodeExecutor,
+            )  # a built-in lab starts faster without these
+            from cluster.user_systems.live.lab import UserNodeLab
 
         lab = UserNodeLab(
             spec, resources, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end

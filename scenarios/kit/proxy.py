@@ -32,9 +32,9 @@ from cluster.faults.plan import LinkFault, compose_links
 from cluster.lab.workload.run_clock import now_us
 from cluster.net.framing import HEADER_BYTES, FrameSplitter
 from cluster.runtime.platform.socket_owners import TcpAddress
-from cluster.systems.proxy.delay_queue import DelayQueue
-from cluster.systems.proxy.front_end import HOST, Address, FrontEnd, Refusal
-from cluster.systems.proxy.relay import Relay, RelayEnd
+from cluster.user_systems.proxy.delay_queue import DelayQueue
+from cluster.user_systems.proxy.front_end import HOST, Address, FrontEnd, Refusal
+from cluster.user_systems.proxy.relay import Relay, RelayEnd
 from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from cluster.runtime.platform.socket_owners import find_tcp_socket, has_socket_inode, supports_socket_lookup
-from cluster.systems.proxy.front_end import HOST
-from cluster.systems.proxy.owners import has_connection
+from cluster.user_systems.proxy.front_end import HOST
+from cluster.user_systems.proxy.owners import has_connection
 
 
 def identify_caller(port: int, pid_files: Mapping[str, str], proxy_port: int | None = None) -> str:

@@ -13,7 +13,7 @@ import pytest
 import faultline
 from faultline import _connection
 from tests.api.projects import CHECKOUT, EXAMPLES, assert_nothing_left, find_process, processes_of, wait_for_exit
-from tests.cluster.systems.proxy.network import until
+from tests.cluster.user_systems.proxy.network import until
 
 pytestmark = pytest.mark.processes
 

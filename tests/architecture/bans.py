@@ -19,7 +19,7 @@ PURE = (
     "cluster/telemetry/",
     "cluster/scripts/",
     "cluster/reports/",
-    "cluster/systems/decoding/",
+    "cluster/user_systems/decoding/",
     "cluster/net/wire.py",
     "cluster/storage/wal.py",
     "cluster/storage/wal_replay.py",

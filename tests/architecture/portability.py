@@ -12,7 +12,7 @@ from tests.macos.linux_only import LINUX_ONLY, LINUX_ONLY_PATH, PSUTIL_PROCESS_M
 
 PLATFORM_PACKAGE = "cluster/runtime/platform/"
 # A probe guards these packages, whose /proc paths are those of the simulated host.
-NATIVE_RUNTIME = ("cluster/systems/sim/runtimes/native/", "cluster/systems/sim/servers/")
+NATIVE_RUNTIME = ("cluster/user_systems/sim/runtimes/native/", "cluster/user_systems/sim/servers/")
 
 _RELEVANT_NODES = (ast.Attribute, ast.ImportFrom, ast.Call, ast.Constant, ast.BinOp, ast.JoinedStr)
 _SYSTEM_FLAGS = ("IS_LINUX", "IS_MACOS", "IS_WINDOWS")

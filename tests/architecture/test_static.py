@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.systems.sim.runtimes.native.build import SOURCE_DIR, compile_runtime
+from cluster.user_systems.sim.runtimes.native.build import SOURCE_DIR, compile_runtime
 from tests.architecture.source import CHECKOUT, paths
 from tests.programs import needs, require
 

@@ -1,6 +1,6 @@
 """A small application: an API that charges an order twice if the driver retries it, unless IDEMPOTENT is 1."""
 
-from tests.cluster.systems.sim.servers.rig import python_table
+from tests.cluster.user_systems.sim.servers.rig import python_table
 
 API = """
 listener = socket.create_server(('127.0.0.1', {client}))

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 import faultline
-from tests.cluster.systems.proxy.network import until
-from tests.cluster.systems.sim.servers.rig import python_table
+from tests.cluster.user_systems.proxy.network import until
+from tests.cluster.user_systems.sim.servers.rig import python_table
 from tests.e2e import cli_process
 from tests.e2e.shop import CHARGED_ONCE, check_table
 from tests.e2e.test_servers import finish, start_text

@@ -10,10 +10,10 @@ import pytest
 import faultline
 from cluster.failure_story.builder import build_failure_story
 from cluster.failure_story.records import StoryRecords
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.plan import choose_setup
-from tests.cluster.systems.proxy.network import until
-from tests.cluster.systems.sim.servers.rig import open_sweep, python_table
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.plan import choose_setup
+from tests.cluster.user_systems.proxy.network import until
+from tests.cluster.user_systems.sim.servers.rig import open_sweep, python_table
 from tests.e2e import cli_process
 from tests.e2e.shop import check_table
 from tests.e2e.test_servers import start_text

@@ -14,7 +14,7 @@ from cluster.telemetry.events import NodeWarning
 from tests.api.projects import EXAMPLES
 from tests.cluster.lab.node.lab import poll_until
 from tests.cluster.lab.supervisor.labs import DEADLINE_S
-from tests.cluster.systems.proxy.network import is_refused
+from tests.cluster.user_systems.proxy.network import is_refused
 from tests.e2e.test_servers import describe_server, finish, request, start_text
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
 from tests.marks import slow_except

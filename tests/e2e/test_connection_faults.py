@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.systems.proxy.network import until
-from tests.cluster.systems.sim.servers.rig import python_table
-from tests.cluster.systems.sim.servers.test_applications import run_story
+from tests.cluster.user_systems.proxy.network import until
+from tests.cluster.user_systems.sim.servers.rig import python_table
+from tests.cluster.user_systems.sim.servers.test_applications import run_story
 from tests.e2e.shop import check_table
 from tests.e2e.test_servers import start_text
 from tests.programs import needs

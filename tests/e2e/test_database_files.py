@@ -16,13 +16,13 @@ import psycopg
 import pytest
 
 from cluster.examples.postgres_adapter import Adapter
-from cluster.systems.protocol.errors import is_definite
-from cluster.systems.server_spec import build_server_spec
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PHASE_STARTING
 from cluster.telemetry.events import RoleReported
 from cluster.telemetry.queries.roster import find_running_leader
+from cluster.user_systems.protocol.errors import is_definite
+from cluster.user_systems.server_spec import build_server_spec
 from tests.cluster.processes.test_leaked_segments import has_segment
-from tests.cluster.systems.servers.test_kv_clients import describe_servers, write_through_gateway
+from tests.cluster.user_systems.servers.test_kv_clients import describe_servers, write_through_gateway
 from tests.e2e import cli_process
 from tests.e2e.example_uses import find_examples_run_in_ci
 from tests.e2e.operated_run import wait_for_successes

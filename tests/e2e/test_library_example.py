@@ -10,12 +10,12 @@ import sys
 
 import pytest
 
-from cluster.systems.application.evidence import SUCCESSES_MIN
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.plan import build_plan, choose_setup
-from cluster.systems.sim.run.state_options import parse_state_options
-from cluster.systems.sim.search.sweep import open_program
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.application.evidence import SUCCESSES_MIN
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.plan import build_plan, choose_setup
+from cluster.user_systems.sim.run.state_options import parse_state_options
+from cluster.user_systems.sim.search.sweep import open_program
 from tui.cli.own.examples import EXAMPLES_DIR, copy_examples
 
 pytestmark = pytest.mark.exhaustive

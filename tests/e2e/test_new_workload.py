@@ -1,4 +1,4 @@
-"""Applies the recipe in the docstring of `cluster.systems.workloads` to a copy of the source, and runs the result."""
+"""Applies the recipe in the docstring of `cluster.user_systems.workloads` to a copy of the source, and runs it."""
 
 import json
 import re
@@ -10,7 +10,7 @@ from functools import partial
 import pytest
 
 from cluster.check.workloads import registry
-from cluster.systems import workloads
+from cluster.user_systems import workloads
 from tests.e2e.cli_process import ROOT, faultline
 from tests.e2e.operated_run import run_own, until_successes
 from tests.marks import slow_except

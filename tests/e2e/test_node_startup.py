@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.systems.sim.runtimes.choice import resolve_runtime
-from cluster.systems.sim.runtimes.turns import NodeRefused
-from tests.cluster.systems.sim.programs import run
+from cluster.user_systems.sim.runtimes.choice import resolve_runtime
+from cluster.user_systems.sim.runtimes.turns import NodeRefused
+from tests.cluster.user_systems.sim.programs import run
 from tests.e2e import cli_process
 from tests.programs import needs, require
 

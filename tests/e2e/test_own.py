@@ -21,7 +21,7 @@ from cluster.lab.session.live import LiveSession
 from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import NodeWarning
 from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
-from tests.cluster.systems.router import tiny_node
+from tests.cluster.user_systems.router import tiny_node
 from tests.e2e import cli_process
 from tests.e2e.operated_run import run_own, until_successes, wait_for_successes
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures

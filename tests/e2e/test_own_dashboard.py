@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.cluster.systems.router import tiny_node
+from tests.cluster.user_systems.router import tiny_node
 from tests.e2e import cli_process
 from tests.e2e.terminal import Terminal
 from tests.programs import needs

@@ -12,8 +12,8 @@ import pytest
 
 from cluster.lab.session.recorded_trace import load_observed_run
 from cluster.lab.session.recording import Recording
-from tests.cluster.debugger.systems.verifier import RawRun
-from tests.cluster.systems.router import tiny_node
+from tests.cluster.debugger.user_systems.verifier import RawRun
+from tests.cluster.user_systems.router import tiny_node
 from tests.e2e import cli_process
 from tests.e2e.operated_run import run_own, wait_for_successes
 

@@ -17,8 +17,8 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.processes.rundir import SOCKET_NAME
 from cluster.runtime.platform import sync_calls
-from cluster.systems.router.namespaces import Namespaces, find_keeper
 from cluster.telemetry.events import FaultPlanApplied
+from cluster.user_systems.router.namespaces import Namespaces, find_keeper
 from tests.cluster.lab.node.lab import poll_until
 from tests.e2e import cli_process
 from tests.e2e.test_server_lifecycle import wait_for_start

@@ -18,7 +18,7 @@ from cluster.processes import ports
 from cluster.telemetry.event_types.traffic import PHASE_FAILED, PHASE_RUNNING
 from cluster.telemetry.events import ProcessChanged
 from tests.cluster.lab.node.lab import poll_until
-from tests.cluster.systems.servers.mock_server import responding
+from tests.cluster.user_systems.servers.mock_server import responding
 from tests.e2e.test_servers import PROGRAM, describe_server, finish, list_failed_checks, request, start, start_text
 from tests.programs import require
 

@@ -27,7 +27,7 @@ from tests.namespaces import AS_ORDINARY_USER, WITHOUT_NAMESPACES, needs_namespa
 
 pytestmark = pytest.mark.processes
 
-CALLER = Path(__file__).parents[1] / "cluster/systems/servers/caller.py"
+CALLER = Path(__file__).parents[1] / "cluster/user_systems/servers/caller.py"
 PRIVATE = 'network = "private"\n'
 PROXIED = 'proxied = ["main"]\n'
 SERVERS = (

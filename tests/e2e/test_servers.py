@@ -21,12 +21,12 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND
 from cluster.lab.session.live import LiveSession
 from cluster.runtime.platform.processes import is_running
-from cluster.systems.server_spec import build_server_spec
 from cluster.telemetry.event_types.traffic import PHASE_FAILED, PHASE_FINISHED, PHASE_RUNNING, PHASE_STARTING
 from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.server_spec import build_server_spec
 from tests.cluster.lab.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
-from tests.cluster.systems.router import tiny_server
+from tests.cluster.user_systems.router import tiny_server
 from tests.e2e import cli_process
 from tests.e2e.test_own import VICTIMS, system  # noqa: F401 - fixture
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
@@ -295,7 +295,7 @@ async def test_startup_error_names_the_opened_port_and_the_logged_exception(labs
 @pytest.mark.parametrize("is_allowed", [False, pytest.param(True, marks=exhaustive)])
 async def test_external_listener_is_a_usage_error_unless_allowed(labs, monkeypatch, is_allowed):
     monkeypatch.setenv("PYTHONPATH", str(cli_process.ROOT))
-    preloads = ("tests.cluster.systems.router.no_loopback",)
+    preloads = ("tests.cluster.user_systems.router.no_loopback",)
     view = (await start_text(labs, describe_server(), preloads=preloads, allow_external=is_allowed)).view
     assert (view.traffic.phase, view.traffic.is_usage_error) == (
         (PHASE_RUNNING, False) if is_allowed else (PHASE_FAILED, True)

@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from tests.cluster.lab.supervisor.labs import DEADLINE_S
-from tests.cluster.systems.router import tiny_node
+from tests.cluster.user_systems.router import tiny_node
 from tests.e2e.cli_process import environment, faultline
 from tests.e2e.operated_run import run_own, wait_for_successes
 

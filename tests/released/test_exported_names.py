@@ -27,7 +27,7 @@ CLAIM_MODULES = (
     "cluster.debugger.answers.claims",
     "cluster.debugger.detector.claims",
     "cluster.debugger.gossip.claims",
-    "cluster.debugger.systems.claims",
+    "cluster.debugger.user_systems.claims",
     "cluster.debugger.raft.claims",
     "cluster.debugger.raft.election_claims",
     "cluster.debugger.raft.entry_claims",

@@ -17,9 +17,9 @@ import pytest
 from cluster.commands import model, parse_script
 from cluster.commands.script import parse_script_lines
 from cluster.server_file.loading import load_server_file
-from cluster.systems.server_spec import dialect_of
-from cluster.systems.targets import kind_of
-from cluster.systems.workloads import WORKLOADS
+from cluster.user_systems.server_spec import dialect_of
+from cluster.user_systems.targets import kind_of
+from cluster.user_systems.workloads import WORKLOADS
 from scenarios.drill import effects
 from scenarios.drill.report import saved_drill
 from scenarios.drill.servers.loading.causes_file import read_causes_file

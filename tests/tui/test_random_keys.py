@@ -20,7 +20,7 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.view import EMPTY
 from tests.cluster.debugger.live_reports import START_US
-from tests.cluster.debugger.systems.sample_lab import minority_write
+from tests.cluster.debugger.user_systems.sample_lab import minority_write
 from tests.marks import slow_except
 from tests.tui import sample_views
 from tests.tui.builders import SCREENS

@@ -6,11 +6,11 @@ from collections.abc import Iterable, Sequence
 
 from rich.cells import cell_len, set_cell_size
 
-from cluster.systems.decoding.model import LOGIN
 from cluster.telemetry.applications.work import NO_RESPONSE, RequestKind, Work, select_telling
 from cluster.telemetry.event_types.traffic import PHASE_FINISHING, PhaseChanged
 from cluster.telemetry.events import Event
 from cluster.text.phrases import format_count
+from cluster.user_systems.decoding.model import LOGIN
 from tui.cli.exits import GOOD, print_error
 from tui.cli.script_report import LABEL_WIDTH, Row, list_rows
 

@@ -73,7 +73,7 @@ class LabClient(LabCommander):
 
     async def _complete_short_workload(self) -> None:
         """Let the workload run without faults until enough operations have succeeded for a verdict."""
-        from cluster.systems.application.evidence import SUCCESSES_MIN
+        from cluster.user_systems.application.evidence import SUCCESSES_MIN
 
         began_us = now_us()
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT, without_port
-from cluster.systems.checking.idle_faults import CLIENT_ADVICE, suggest_client_fault
-from cluster.systems.checking.missed_clients import MissedClients
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.event_types.traffic import InterceptionChanged, TrafficCounted
 from cluster.telemetry.events import Event, FaultBegan, FaultPlanChanged
 from cluster.telemetry.view import ClusterView
+from cluster.user_systems.checking.idle_faults import CLIENT_ADVICE, suggest_client_fault
+from cluster.user_systems.checking.missed_clients import MissedClients
 
 
 class IdleServerFaults:

@@ -94,8 +94,8 @@ class LabOptions:
 
     def _build_program_spec(self, program: str | Sequence[str]) -> LabSpec:
         from cluster.check.workloads.consistency import parse_consistency
-        from cluster.systems.programs import options
-        from cluster.systems.workloads import WORKLOADS
+        from cluster.user_systems.programs import options
+        from cluster.user_systems.workloads import WORKLOADS
 
         self._reject_other_options(
             "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict", "ordered"
@@ -115,7 +115,7 @@ class LabOptions:
             record=_absolute(self.record),
             workload_rate=_OWN_RATE if self.rate is None else self.rate,
             clients=options.parse_clients("2n", len(nodes)),
-            preloads=("cluster.systems.router.process",),
+            preloads=("cluster.user_systems.router.process",),
             user_nodes=UserNodeOptions(
                 command=options.resolve_command(list(words)),
                 workload=choose("workload", self.workload or "lin-kv", list(WORKLOADS)),
@@ -130,8 +130,8 @@ class LabOptions:
         )
 
     def _build_server_spec(self, source: str | Sequence[str]) -> LabSpec:
-        from cluster.systems.programs.options import user_python_path
-        from cluster.systems.server_spec import build_server_spec
+        from cluster.user_systems.programs.options import user_python_path
+        from cluster.user_systems.server_spec import build_server_spec
 
         self._reject_other_options(
             "a server file", "servers", "workload", "strict", "params", "allow_external", "allow_other_users"

@@ -19,20 +19,20 @@ from cluster.sim.sweep.report import SweepReport, build_report
 from cluster.sim.sweep.repro_files import write_repros
 from cluster.sim.sweep.seeds import sweep
 from cluster.sim.sweep.totals import Failure
-from cluster.systems.programs.options import parse_clients, parse_nodes
-from cluster.systems.server_spec import count_default_clients
-from cluster.systems.sim.plan import SweepPlan, build_plan
-from cluster.systems.sim.repros.repro import Program
-from cluster.systems.sim.run.state_options import parse_state_options
-from cluster.systems.sim.search.report import ProgramReport, build_program_report
-from cluster.systems.sim.search.sweep import open_program, open_servers, sweep_program
-from cluster.systems.sim.servers.files import add_servers, load_simulated_servers
-from cluster.systems.sim.setup import parse_commands
-from cluster.systems.targets import kind_of
-from cluster.systems.workloads import WORKLOADS
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.programs.options import parse_clients, parse_nodes
+from cluster.user_systems.server_spec import count_default_clients
+from cluster.user_systems.sim.plan import SweepPlan, build_plan
+from cluster.user_systems.sim.repros.repro import Program
+from cluster.user_systems.sim.run.state_options import parse_state_options
+from cluster.user_systems.sim.search.report import ProgramReport, build_program_report
+from cluster.user_systems.sim.search.sweep import open_program, open_servers, sweep_program
+from cluster.user_systems.sim.servers.files import add_servers, load_simulated_servers
+from cluster.user_systems.sim.setup import parse_commands
+from cluster.user_systems.targets import kind_of
+from cluster.user_systems.workloads import WORKLOADS
 from faultline._engine.options import as_names, choose, convert_options, parse_tuning, reject_options
 from faultline._errors import EnvironmentFailed, UsageError
 from faultline._simulation import SeedFailure, SimulationReport

@@ -3,7 +3,7 @@
 A *workload* is a kind of test, named as in Maelstrom. In "g-set", for example, clients add elements to a set and read
 it. The checkers of transactional workloads also need the *consistency models* to verify, such as serializability.
 
-To add a workload, follow the docstring of `cluster.systems.workloads`.
+To add a workload, follow the docstring of `cluster.user_systems.workloads`.
 """
 
 from __future__ import annotations

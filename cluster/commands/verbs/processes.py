@@ -1,7 +1,7 @@
 """Process commands: `pause`, `resume`, `crash`, `power`, `stop`, `restart`, `wipe`, `action`, and faults at requests.
 
 `for_us` is the duration of a fault. 0 selects the default duration, which `cluster.commands.model` defines.
-`after` aims a fault at a request: it is a pattern (see `cluster.systems.application.patterns`), or "".
+`after` aims a fault at a request: it is a pattern (see `cluster.user_systems.application.patterns`), or "".
 """
 
 from __future__ import annotations

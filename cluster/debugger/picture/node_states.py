@@ -14,10 +14,10 @@ from cluster.debugger.picture.focus import Label, label_rejection
 from cluster.debugger.picture.notes import times_out
 from cluster.debugger.picture.observed import read_log, read_suspects
 from cluster.debugger.raft.log_replay import LogReplay, LogState
-from cluster.debugger.systems.states import state_at
 from cluster.debugger.traces.participants import is_node
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of, take_until_process_start
+from cluster.debugger.user_systems.states import state_at
 from cluster.telemetry.tracing.gossip_trace import DetectorUpdate
 from cluster.telemetry.tracing.input_kinds import TRACE_STARTED
 from cluster.telemetry.tracing.turns import Turn

@@ -10,9 +10,9 @@ from typing import ClassVar, Final
 from cluster.core.types import NodeId
 from cluster.debugger.picture.focus import RUMOUR, Focus, Label, Weight
 from cluster.debugger.raft.log_replay import LogState
-from cluster.debugger.systems.states import find_state_change
 from cluster.debugger.traces.participants import is_node
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
+from cluster.debugger.user_systems.states import find_state_change
 from cluster.telemetry.event_types.reported_state import ReportedState
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.telemetry.tracing.observed import Noted, ObservedMessage

@@ -8,7 +8,8 @@ for a phantom:
     5.13 s  faultline stops shop with SIGTERM
 
 The signal can explain "A220 was never confirmed", but not the same finding about A219. If a finding has no ID, as in
-"the total is 990", the records cannot decide, and only a rerun can (see `cluster.systems.sim.search.driver_stops`).
+"the total is 990", the records cannot decide, and only a rerun can (see
+`cluster.user_systems.sim.search.driver_stops`).
 """
 
 from __future__ import annotations

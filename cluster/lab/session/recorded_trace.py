@@ -10,7 +10,7 @@ from typing import Final
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import Micros, is_node_id
 from cluster.debugger.built_in.recorded_run import RecordedRun
-from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.recording import Recording
 from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 from cluster.telemetry.events import LabOpened

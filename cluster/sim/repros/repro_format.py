@@ -20,9 +20,9 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 4: `simulator_revision`, `Setup.script_revision` and `recording`.
 # 5: the gossip rate, tuning and workload.
 # 6: `Setup.keep_going`. A run without it is still saved as version 5.
-# 7: a run of a user's program (see `cluster.systems.sim.repros.repro`). The built-in cluster never uses this version.
-# 8: more kinds of input in a program's setup, runs with an unknown verdict, and the causes of a failure.
-# 9: `ProgramSetup.simulates_directories`, the hashes of a program's arguments and imported files, ordered links, and
+# 7: a run of a user's program (see `cluster.user_systems.sim.repros.repro`). The built-in cluster never uses this
+# version. 8: more kinds of input in a program's setup, runs with an unknown verdict, and the causes of a failure. 9:
+# `ProgramSetup.simulates_directories`, the hashes of a program's arguments and imported files, ordered links, and
 #    the state that nodes report.
 # 10: a run of a server file, with its dependencies. Other programs are still saved as version 9.
 # 11: the crash points and waits of servers, and `ProgramSetup.numbers_repetitions`. Other programs need this version

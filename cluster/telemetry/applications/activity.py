@@ -1,6 +1,6 @@
 """When an application's programs work, and what a cell of `faultline app` expects of them.
 
-`cluster.systems.application.habits` has the rules. Recordings and repros store these structs by field name.
+`cluster.user_systems.application.habits` has the rules. Recordings and repros store these structs by field name.
 """
 
 from __future__ import annotations

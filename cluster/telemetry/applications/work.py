@@ -1,6 +1,6 @@
 """What an application's requests have achieved: the evidence behind its verdict.
 
-`cluster.systems.application` defines the terms, and has the rules. Recordings store these structs by field name.
+`cluster.user_systems.application` defines the terms, and has the rules. Recordings store these structs by field name.
 """
 
 from __future__ import annotations

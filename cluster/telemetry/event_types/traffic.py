@@ -258,7 +258,7 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         connection: The same for the requests of one connection, such as those of a transaction.
         source, target: Nodes, or `ALL_CLIENTS`.
-        text, shape, result: See `cluster.systems.decoding`. A lost response can have a result too.
+        text, shape, result: See `cluster.user_systems.decoding`. A lost response can have a result too.
         ended_us: When the response reached the caller's machine or was lost, or 0.
         subject: Its table, or else its first key or its path without IDs: `account`, `lock:?`. It can be "".
         item: Which one of the subject, if the request says so: `id = 7`, `lock:7`.
@@ -267,8 +267,8 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         settled_by, settled_us: The `id` of the request that decided its `fate`, such as a `COMMIT`, and when; or 0.
         is_text_whole, is_result_whole: Whether no value in it was cut, masked, binary or left out.
         is_empty: Whether it has found or changed nothing, as with `nil` or `UPDATE 0`.
-        point_key, occurrence: The point of its write (see `cluster.systems.application.points`), or "" and 0.
-        coarse_shape: See `cluster.systems.decoding`. It is "" if it equals `shape`.
+        point_key, occurrence: The point of its write (see `cluster.user_systems.application.points`), or "" and 0.
+        coarse_shape: See `cluster.user_systems.decoding`. It is "" if it equals `shape`.
         script_hash: The start of the hash of the Lua script that it sends, as in the shape of a later `EVALSHA`.
     """
 

@@ -10,9 +10,9 @@ from pathlib import Path
 from statistics import fmean
 
 from cluster.server_file.passwords import mask_credentials
-from cluster.systems.servers.matching import search
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import escape_controls, escape_line
+from cluster.user_systems.servers.matching import search
 from scenarios.drill.servers.orders.application import APPLICATION, Application, Load
 from scenarios.drill.servers.outcome.measurements import SHELL_LOG
 from scenarios.drill.servers.traffic import Request

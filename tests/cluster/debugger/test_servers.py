@@ -11,13 +11,13 @@ from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
 from cluster.debugger.debugger import ReadOnlyDebugger
-from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.supervisor.opened_event import build_opened_event
-from cluster.systems.sim.repros import repro
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.event_types.traffic import MessageRecord, MessagesLogged, RunChecked, StderrLine, StderrLogged
 from cluster.telemetry.events import CheckStatusChanged, SuspicionChanged
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.user_systems.sim.repros import repro
 from tui.modes.debugger.panes.diagram import render_all_rows
 from tui.modes.debugger.run import build_branch
 

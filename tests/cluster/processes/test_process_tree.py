@@ -19,8 +19,8 @@ pytestmark = pytest.mark.processes
 # Forks two leaders. Each starts a daemon that holds a connection, and exits. Prints what the first tree contains.
 _DAEMONS = """
 import json, os, socket, subprocess, sys
-from cluster.systems.proxy.owners import find_owner
-from cluster.systems.servers.monitor import list_listeners
+from cluster.user_systems.proxy.owners import find_owner
+from cluster.user_systems.servers.monitor import list_listeners
 from cluster.runtime.process_tree import become_leader, find_trees, kill_remaining
 
 def start(options):

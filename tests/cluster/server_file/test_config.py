@@ -17,7 +17,7 @@ from cluster.server_file.loading import load_server_file, require_programs
 from cluster.server_file.model import Allocation, Probe, ServerFile
 from cluster.server_file.placeholders import expand_servers
 from cluster.server_file.tables import ServerTable
-from cluster.systems.workloads import WORKLOADS
+from cluster.user_systems.workloads import WORKLOADS
 
 EXAMPLES = Path(cluster.__file__).parent / "examples"
 DB = '[server.db]\ncommand = ["db"]\nports = ["client", "peer"]\nproxied = ["peer"]\n'

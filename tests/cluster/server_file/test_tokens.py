@@ -5,7 +5,7 @@ import pytest
 from cluster.server_file.config import parse_server_file
 from cluster.server_file.placeholders import list_tokens
 from cluster.server_file.tokens import find_tokens, name_strings
-from cluster.systems.workloads import WORKLOADS
+from cluster.user_systems.workloads import WORKLOADS
 
 DB = '[server.db]\nports = ["client"]\n'
 PLAIN = DB + 'command = ["db"]\n'

@@ -3,8 +3,8 @@
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.systems.servers.matching import search
 from cluster.text.patterns import compile_pattern
+from cluster.user_systems.servers.matching import search
 
 
 @pytest.mark.parametrize(

@@ -13,9 +13,9 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.sim.sweep.options import parse_fault_kinds
-from cluster.systems.server_spec import build_server_spec
-from cluster.systems.sim.plan import build_plan
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.server_spec import build_server_spec
+from cluster.user_systems.sim.plan import build_plan
 from tui.cli import COMMAND_MODULES, HELP_SECTIONS, LazyCommandGroup, run
 from tui.cli.launcher_name import LAUNCHER_PATH_VARIABLE
 from tui.cli.own.options import parse_nemesis

@@ -18,9 +18,9 @@ RECORDING = ROOT / "tests/released/39103c26/recording-1.flt"
 SCREENS = ("textual", "rich.console", "tui.app", "tui.shell", "tui.modes.registry")
 DEBUGGER = ("cluster.debugger.debugger", "cluster.debugger.built_in", "cluster.debugger.raft")
 BUILT_IN_SIMULATOR = ("cluster.sim.world", "cluster.core.replica")
-PROGRAM_SIMULATOR = ("cluster.systems.sim",)
-SERVERS = ("cluster.systems.servers.cluster", "cluster.systems.sim.servers.sandbox")
-DECODERS = ("cluster.systems.decoding.connection",)
+PROGRAM_SIMULATOR = ("cluster.user_systems.sim",)
+SERVERS = ("cluster.user_systems.servers.cluster", "cluster.user_systems.sim.servers.sandbox")
+DECODERS = ("cluster.user_systems.decoding.connection",)
 SIMULATORS = (*BUILT_IN_SIMULATOR, *PROGRAM_SIMULATOR)
 INCIDENTS = ("scenarios.catalog", "scenarios.drill")
 
@@ -60,8 +60,8 @@ ENTRY_POINTS = {
     "sim --repro": ("tui.cli.debug.sim_repro", (*SCREENS, *DEBUGGER, *PROGRAM_SIMULATOR)),
     "app": ("tui.cli.app.app", ("textual", *DEBUGGER, *BUILT_IN_SIMULATOR, "cluster.lab.session")),
     "run": ("tui.cli.incident.run, scenarios.run.runner", (*SCREENS, *DEBUGGER, *SIMULATORS, "importlib.metadata")),
-    "supervisor": ("cluster.supervisor_main.process", ("tui", "cluster.systems", "cluster.server_file.host")),
-    "supervisor of own": ("cluster.systems.live.executor", (*DEBUGGER, *SIMULATORS, *DECODERS)),
+    "supervisor": ("cluster.supervisor_main.process", ("tui", "cluster.user_systems", "cluster.server_file.host")),
+    "supervisor of own": ("cluster.user_systems.live.executor", (*DEBUGGER, *SIMULATORS, *DECODERS)),
     "drill shell": ("scenarios.drill.servers.shell.guard", ("asyncio", "cluster.telemetry", "tui")),
 }
 

@@ -12,7 +12,7 @@ from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.lab.session.playback import Playback, Recording
 from cluster.telemetry.view import EMPTY, ClusterView
 from scenarios.catalog import load_incident
-from tests.cluster.debugger.systems.sample_lab import SampleLab
+from tests.cluster.debugger.user_systems.sample_lab import SampleLab
 from tests.tui.builders import ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.drill_views import MOMENTS, FakeDrill

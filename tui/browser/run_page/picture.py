@@ -7,7 +7,7 @@ from pathlib import PurePath
 
 from msgspec.structs import replace
 
-from cluster.debugger.systems.requests.wording import build_request_arrow, build_response_arrow
+from cluster.debugger.user_systems.requests.wording import build_request_arrow, build_response_arrow
 from cluster.failure_story.model import FailureStory, StoryLine
 from cluster.telemetry.display.sequence import Actor, Condition, Sequence, Step, Tone
 from tui.browser.run_page.timeline import Timeline

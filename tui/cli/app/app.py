@@ -1,4 +1,4 @@
-"""`faultline app`: try every fault at every request of an application. See `cluster.systems.app_cells`."""
+"""`faultline app`: try every fault at every request of an application. See `cluster.user_systems.app_cells`."""
 
 from __future__ import annotations
 
@@ -17,16 +17,16 @@ from cluster.core.types import SECOND, Micros
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.loading import is_server_file
 from cluster.server_file.passwords import MASK, mask_passwords
-from cluster.systems.app_cells.runs import Runner
-from cluster.systems.app_cells.simulated import SimulatedRunner
-from cluster.systems.app_cells.sweep import PAUSE_US, WORK_US, TableOptions, TableSweep, check_file
-from cluster.systems.server_spec import NO_WORKLOAD, build_server_spec, load_servers
-from cluster.systems.sim.runtimes.native.build import explain_unavailable
-from cluster.systems.sim.search.sweep import open_servers
-from cluster.systems.sim.servers.files import load_simulated_servers
-from cluster.systems.targets import kind_of
 from cluster.telemetry.specs import SEED_MAX
 from cluster.telemetry.verdict import ExitCode
+from cluster.user_systems.app_cells.runs import Runner
+from cluster.user_systems.app_cells.simulated import SimulatedRunner
+from cluster.user_systems.app_cells.sweep import PAUSE_US, WORK_US, TableOptions, TableSweep, check_file
+from cluster.user_systems.server_spec import NO_WORKLOAD, build_server_spec, load_servers
+from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
+from cluster.user_systems.sim.search.sweep import open_servers
+from cluster.user_systems.sim.servers.files import load_simulated_servers
+from cluster.user_systems.targets import kind_of
 from tui.cli.app.commands import Commands
 from tui.cli.app.document import build_document
 from tui.cli.app.files import TableFiles
@@ -188,7 +188,7 @@ def _choose_jobs(options: Mapping[str, Any], *, is_real_time: bool) -> int:
 @contextmanager
 def _open_runner(path: str, params: Mapping[str, str], seed: int, *, is_real_time: bool) -> Iterator[Runner]:
     if is_real_time:
-        from cluster.systems.app_cells.real_time import RealTimeRunner  # a simulation starts faster without it
+        from cluster.user_systems.app_cells.real_time import RealTimeRunner  # a simulation starts faster without it
 
         yield RealTimeRunner(build_server_spec(path, workload=NO_WORKLOAD, params=params, seed=seed))
         return

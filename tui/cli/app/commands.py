@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from cluster.systems.app_cells.plan import Cell
+from cluster.user_systems.app_cells.plan import Cell
 from tui.cli.own.options import remove_options
 from tui.cli.own.pages import format_command
 

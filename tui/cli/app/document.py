@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from cluster.systems.app_cells.plan import Cell
-from cluster.systems.app_cells.story import CellStory
-from cluster.systems.app_cells.table import Failure, Table
+from cluster.user_systems.app_cells.plan import Cell
+from cluster.user_systems.app_cells.story import CellStory
+from cluster.user_systems.app_cells.table import Failure, Table
 from tui.cli.app import wording
 from tui.cli.app.unseen import explain_unseen
 

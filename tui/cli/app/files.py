@@ -7,10 +7,10 @@ from pathlib import Path
 
 from cluster.core.errors import UsageError
 from cluster.failure_story.diagnosis import Diagnosis
-from cluster.systems.app_cells.runs import Run, Runner
-from cluster.systems.app_cells.table import Failure, Table
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.output_files import require_writable, write_atomically
+from cluster.user_systems.app_cells.runs import Run, Runner
+from cluster.user_systems.app_cells.table import Failure, Table
 from tui.browser.run_page.page import Page
 from tui.browser.run_page.timeline import Timeline
 from tui.cli.app.commands import Commands

@@ -10,12 +10,12 @@ from typing import Final, NamedTuple
 
 from rich.cells import cell_len, set_cell_size
 
-from cluster.systems.app_cells.plan import Cell, Column, Row
-from cluster.systems.app_cells.runs import format_length
-from cluster.systems.app_cells.table import Table
 from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
+from cluster.user_systems.app_cells.plan import Cell, Column, Row
+from cluster.user_systems.app_cells.runs import format_length
+from cluster.user_systems.app_cells.table import Table
 
 PASSED: Final = "✓"
 FAILED: Final = "✖"

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from cluster.systems.app_cells.story import CellStory
-from cluster.systems.app_cells.table import Failure, Table
 from cluster.text.phrases import format_count
+from cluster.user_systems.app_cells.story import CellStory
+from cluster.user_systems.app_cells.table import Failure, Table
 from tui.browser.run_page.page import escape_text, render_document
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands

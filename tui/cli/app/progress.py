@@ -7,8 +7,8 @@ import sys
 import time
 from contextlib import suppress
 
-from cluster.systems.app_cells.sweep import TableSweep
 from cluster.text.phrases import format_count
+from cluster.user_systems.app_cells.sweep import TableSweep
 from tui.cli.app import wording
 from tui.cli.app.report import format_live_table
 from tui.cli.debug.sweep_progress import Progress

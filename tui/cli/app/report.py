@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.runtime.standard_streams import TerminalText
-from cluster.systems.app_cells.exit_log import ExitLog
-from cluster.systems.app_cells.story import CellStory
-from cluster.systems.app_cells.table import Failure, Table
 from cluster.telemetry.verdict import Verdict
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
+from cluster.user_systems.app_cells.exit_log import ExitLog
+from cluster.user_systems.app_cells.story import CellStory
+from cluster.user_systems.app_cells.table import Failure, Table
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
 from tui.cli.app.grid import FAILED, PASSED, REMARK, UNKNOWN, WAITING, format_grid

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.systems.app_cells.unseen import UnseenRoute
+from cluster.user_systems.app_cells.unseen import UnseenRoute
 
 
 def describe_unseen(route: UnseenRoute) -> str:

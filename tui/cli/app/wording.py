@@ -6,13 +6,13 @@ from collections import defaultdict
 from typing import Final
 
 from cluster.core.types import SECOND
-from cluster.systems.app_cells.plan import Cell, Column
-from cluster.systems.app_cells.runs import format_length
-from cluster.systems.app_cells.story import Mark
-from cluster.systems.app_cells.table import Failure, Table
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import ExitCode, RunVerdict
 from cluster.text.phrases import format_count, join_words
+from cluster.user_systems.app_cells.plan import Cell, Column
+from cluster.user_systems.app_cells.runs import format_length
+from cluster.user_systems.app_cells.story import Mark
+from cluster.user_systems.app_cells.table import Failure, Table
 from tui.cli.app.unseen import explain_unseen
 
 MARKS: Final[dict[Mark, str]] = {"same": " ", "fault": "✖", "added": "+", "missing": "−"}

@@ -31,11 +31,11 @@ from cluster.core.errors import UsageError
 from cluster.lab.session.history_files import REGISTER_WORKLOAD, CheckOptions, check_file, translate_errors
 from cluster.lab.session.history_input import source_name
 from cluster.runtime.platform.system import usable_core_count
-from cluster.systems.logs.files import INSTRUCTIONS, open_input
 from cluster.telemetry.verdict import ExitCode
 from cluster.text.input_files import RECORDING_MAGIC, starts_with
 from cluster.text.input_limits import MIB
 from cluster.text.plaintext import mask_controls
+from cluster.user_systems.logs.files import INSTRUCTIONS, open_input
 from tui.cli.debug.check_progress import ProgressPrinter
 from tui.cli.exits import print_error
 from tui.option_types import log_test_option

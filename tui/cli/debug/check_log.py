@@ -12,14 +12,14 @@ from cluster.core.errors import UsageError
 from cluster.failure_story.model import FailureStory
 from cluster.reports.unchecked import describe_unchecked
 from cluster.runtime.standard_streams import TerminalText
-from cluster.systems.logs.checking import FailedTest, LogReport, check_log
-from cluster.systems.logs.files import Input
-from cluster.systems.logs.journal import Journal
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import Verdict
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
+from cluster.user_systems.logs.checking import FailedTest, LogReport, check_log
+from cluster.user_systems.logs.files import Input
+from cluster.user_systems.logs.journal import Journal
 from tui.cli.debug.check_progress import ProgressPrinter
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.report_style import ReportStyle

@@ -46,8 +46,8 @@ if TYPE_CHECKING:
     from cluster.lab.session.recording import Recording
     from cluster.reports.skips import RunWarning
     from cluster.sim.debugging.debugger import Debugger
-    from cluster.systems.logs.debugging import LogRun
-    from cluster.systems.sim.repros.repro import Program, ProgramRepro
+    from cluster.user_systems.logs.debugging import LogRun
+    from cluster.user_systems.sim.repros.repro import Program, ProgramRepro
     from tui.web.settings import ShareSettings
 
 # Runs the debugger with its opening notices and a source of extra JSON fields, and returns the exit code.
@@ -279,7 +279,7 @@ def command(
         debugger = Debugger(fit_step_limit(setup, lines), _write_output_file)
         source = f"seed {target}"
     elif not program and (log := _open_log(target, test)):
-        from cluster.systems.logs.debugging import LogDebugger
+        from cluster.user_systems.logs.debugging import LogDebugger
 
         _reject_options(ctx, "cannot be used with a log", ("test",))
         debugger = LogDebugger(log, _write_output_file)
@@ -406,8 +406,8 @@ def _open_recording(
     Raise `UsageError` if the recording has no messages.
     """
     from cluster.debugger.debugger import ReadOnlyDebugger
-    from cluster.debugger.systems.requests.debugger import RequestDebugger
-    from cluster.debugger.systems.run import ObservedRun
+    from cluster.debugger.user_systems.requests.debugger import RequestDebugger
+    from cluster.debugger.user_systems.run import ObservedRun
     from cluster.lab.session.recorded_trace import load_observed_run, load_recorded_run
     from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
     from cluster.telemetry.event_types.traffic import KIND_USER_NODES
@@ -453,8 +453,8 @@ def _reenact(path: str, fault_id: int) -> Setup:
 
 def _open_log(path: str, test: str) -> LogRun | None:
     """Return None unless `path` is a file with state lines. A repro is one JSON document, which can quote some."""
-    from cluster.systems.logs.debugging import LogRun
-    from cluster.systems.logs.files import open_input
+    from cluster.user_systems.logs.debugging import LogRun
+    from cluster.user_systems.logs.files import open_input
 
     if not Path(path).is_file():
         return None
@@ -514,9 +514,9 @@ def _open_program_repro(
     ctx: click.Context, repro: ProgramRepro, path: str, argv: Sequence[str], *, rerun: bool
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
-    from cluster.systems.sim.debugger.program import ProgramDebugger
-    from cluster.systems.sim.repros.repro import check_replay, check_servers, explain_difference
-    from cluster.systems.targets import kind_of
+    from cluster.user_systems.sim.debugger.program import ProgramDebugger
+    from cluster.user_systems.sim.repros.repro import check_replay, check_servers, explain_difference
+    from cluster.user_systems.targets import kind_of
     from tui.cli.debug.repro_files import open_stored_recording
 
     kind = kind_of(repro.setup.options.servers)
@@ -543,8 +543,8 @@ def _open_program_repro(
 def _open_named_program(
     ctx: click.Context, repro: ProgramRepro, argv: Sequence[str]
 ) -> AbstractContextManager[Program]:
-    from cluster.systems.sim.run.state_options import parse_state_options
-    from cluster.systems.sim.search.sweep import open_program, open_servers
+    from cluster.user_systems.sim.run.state_options import parse_state_options
+    from cluster.user_systems.sim.search.sweep import open_program, open_servers
     from tui.cli.debug.sim_servers import load_server_argument
     from tui.cli.own.lab_spec import parse_param
 

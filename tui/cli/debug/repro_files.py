@@ -17,16 +17,16 @@ from cluster.lab.session.recording_format import HEADER_PREFIX
 from cluster.sim.repros.flight_recorder import decompress_recording
 from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
 from cluster.sim.repros.repro_format import REPRO_BYTES_MAX, is_program_repro
-from cluster.systems.targets import kind_of
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 from cluster.text.output_files import write_new_file
+from cluster.user_systems.targets import kind_of
 
 if TYPE_CHECKING:
-    from cluster.systems.sim.repros.repro import ProgramRepro
+    from cluster.user_systems.sim.repros.repro import ProgramRepro
 
 # The file header of recording format 1. A repro file (format 4) embeds such a recording without the header.
 _RECORDING_HEADER = HEADER_PREFIX + b"1\n"
@@ -41,7 +41,9 @@ def decode_any_repro(data: bytes, path: str) -> Repro | ProgramRepro:
     """Decode a repro of the built-in cluster or of a user's program. Raise `UsageError` if it is invalid."""
     if not is_program_repro(data, path):
         return decode_repro(data, path)
-    from cluster.systems.sim.repros.repro import decode_program_repro  # the built-in cluster starts faster without it
+    from cluster.user_systems.sim.repros.repro import (
+        decode_program_repro,
+    )  # the built-in cluster starts faster without it
 
     repro = decode_program_repro(data, path)
     assert repro is not None

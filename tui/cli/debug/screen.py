@@ -52,7 +52,7 @@ def show_debugger(
     """
     import asyncio  # `debug --do` starts faster without it
 
-    from cluster.debugger.systems.run import ObservedRun
+    from cluster.debugger.user_systems.run import ObservedRun
     from cluster.sim.debugging.branching import BranchingDebugger
     from tui.cli.dashboard import require_terminal
     from tui.modes.debugger.run import DebugRun

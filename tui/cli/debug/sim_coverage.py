@@ -5,11 +5,11 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Sequence
 
-from cluster.systems.sim.plan import SweepPlan
-from cluster.systems.sim.search.coverage import Coverage, measure_coverage
-from cluster.systems.sim.search.report import ProgramReport
-from cluster.systems.sim.search.totals import ProgramTotals
 from cluster.text.phrases import format_count
+from cluster.user_systems.sim.plan import SweepPlan
+from cluster.user_systems.sim.search.coverage import Coverage, measure_coverage
+from cluster.user_systems.sim.search.report import ProgramReport
+from cluster.user_systems.sim.search.totals import ProgramTotals
 from tui.cli.script_report import Row, list_rows
 
 _ROW_WIDTH = 66  # what the labels leave of 80 columns

@@ -11,15 +11,15 @@ import click
 from cluster.failure_story.diagnosis import Diagnosis
 from cluster.scripts.results import RENUMBERED_NOTE, list_line_notes
 from cluster.server_file.passwords import mask_credentials
-from cluster.systems.sim.driver import record_into
-from cluster.systems.sim.repros.repro import Program
-from cluster.systems.sim.run.outcome import ProgramOutcome
-from cluster.systems.sim.search.report import ProgramReport
-from cluster.systems.sim.setup import ProgramSetup, parse_lines
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.output_files import write_atomically
+from cluster.user_systems.sim.driver import record_into
+from cluster.user_systems.sim.repros.repro import Program
+from cluster.user_systems.sim.run.outcome import ProgramOutcome
+from cluster.user_systems.sim.search.report import ProgramReport
+from cluster.user_systems.sim.setup import ProgramSetup, parse_lines
 from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.options import remove_options
 from tui.cli.own.pages import format_command, read_server_file, warn_on_error

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cluster.core.errors import UsageError
-from cluster.systems.sim.debugger.source import SourceDebugger
-from cluster.systems.sim.debugger.stops import Stop
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.run.launcher import Launcher
-from cluster.systems.sim.run.outcome import BREAKPOINT_NOTE
-from cluster.systems.sim.setup import ProgramSetup
+from cluster.user_systems.sim.debugger.source import SourceDebugger
+from cluster.user_systems.sim.debugger.stops import Stop
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.run.launcher import Launcher
+from cluster.user_systems.sim.run.outcome import BREAKPOINT_NOTE
+from cluster.user_systems.sim.setup import ProgramSetup
 from tui.cli.debug.console import PdbConsole
 from tui.cli.debug.text import read_stdin_lines
 from tui.cli.exits import GOOD, UNKNOWN, print_error

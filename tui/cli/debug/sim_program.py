@@ -22,32 +22,32 @@ from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_passwords
 from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
 from cluster.sim.sweep.engines import Engine
-from cluster.systems.programs.options import parse_clients, parse_nodes
-from cluster.systems.sim.driver import record_into
-from cluster.systems.sim.explore.choices import Exploration
-from cluster.systems.sim.plan import SweepPlan, build_plan, choose_setup
-from cluster.systems.sim.repros.repro import (
+from cluster.telemetry.events import Event
+from cluster.telemetry.history.history_line import HistoryLine
+from cluster.text.durations import format_minutes
+from cluster.text.input_files import read_input, read_script
+from cluster.text.phrases import format_count, join_words
+from cluster.user_systems.programs.options import parse_clients, parse_nodes
+from cluster.user_systems.sim.driver import record_into
+from cluster.user_systems.sim.explore.choices import Exploration
+from cluster.user_systems.sim.plan import SweepPlan, build_plan, choose_setup
+from cluster.user_systems.sim.repros.repro import (
     Program,
     ProgramRepro,
     check_servers,
     decode_program_repro,
     list_stored_tokens,
 )
-from cluster.systems.sim.run.state_options import parse_state_options
-from cluster.systems.sim.search.known import load_known_failures
-from cluster.systems.sim.search.recheck import recheck
-from cluster.systems.sim.search.report import ProgramReport, build_program_report
-from cluster.systems.sim.search.sweep import limit_overtime_s, open_program, open_servers, sweep_program
-from cluster.systems.sim.search.totals import ProgramTotals
-from cluster.systems.sim.servers.files import SERVER_SEEDS, add_servers
-from cluster.systems.sim.servers.variants import omit_unlisted_params, read_exploration
-from cluster.systems.sim.setup import parse_commands
-from cluster.systems.targets import kind_of
-from cluster.telemetry.events import Event
-from cluster.telemetry.history.history_line import HistoryLine
-from cluster.text.durations import format_minutes
-from cluster.text.input_files import read_input, read_script
-from cluster.text.phrases import format_count, join_words
+from cluster.user_systems.sim.run.state_options import parse_state_options
+from cluster.user_systems.sim.search.known import load_known_failures
+from cluster.user_systems.sim.search.recheck import recheck
+from cluster.user_systems.sim.search.report import ProgramReport, build_program_report
+from cluster.user_systems.sim.search.sweep import limit_overtime_s, open_program, open_servers, sweep_program
+from cluster.user_systems.sim.search.totals import ProgramTotals
+from cluster.user_systems.sim.servers.files import SERVER_SEEDS, add_servers
+from cluster.user_systems.sim.servers.variants import omit_unlisted_params, read_exploration
+from cluster.user_systems.sim.setup import parse_commands
+from cluster.user_systems.targets import kind_of
 from tui.cli.debug.sim_coverage import describe_coverage
 from tui.cli.debug.sim_pages import save_failure_pages, save_rerun_page
 from tui.cli.debug.sim_program_report import (

@@ -15,12 +15,6 @@ from cluster.failure_story.diagnosis import HANG, UNRECOVERED, VACUOUS, summariz
 from cluster.reports.user_node_report import qualify_pass
 from cluster.runtime.standard_streams import TerminalText
 from cluster.scripts.verdict import derive_verdict
-from cluster.systems.sim.run.outcome import Extension, ProgramOutcome
-from cluster.systems.sim.search.determinism import Divergence
-from cluster.systems.sim.search.report import ProgramReport, Replay, format_faults
-from cluster.systems.sim.search.stories import build_group_story, group_by_seed
-from cluster.systems.sim.search.totals import FailureGroup, ProgramTotals
-from cluster.systems.targets import kind_of
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
@@ -29,6 +23,12 @@ from cluster.text.durations import format_duration
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count, pluralize
 from cluster.text.plaintext import mask_controls
+from cluster.user_systems.sim.run.outcome import Extension, ProgramOutcome
+from cluster.user_systems.sim.search.determinism import Divergence
+from cluster.user_systems.sim.search.report import ProgramReport, Replay, format_faults
+from cluster.user_systems.sim.search.stories import build_group_story, group_by_seed
+from cluster.user_systems.sim.search.totals import FailureGroup, ProgramTotals
+from cluster.user_systems.targets import kind_of
 from tui.cli.check_rows import advice_rows, name_rows, output_rows
 from tui.cli.debug.sim_coverage import coverage_rows, wrap_items
 from tui.cli.exits import GOOD, UNKNOWN

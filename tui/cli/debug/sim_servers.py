@@ -14,14 +14,14 @@ from cluster.core.types import SECOND
 from cluster.server_file.loading import is_server_file
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import MASK
-from cluster.systems.sim.run.launcher import Launcher
-from cluster.systems.sim.run.outcome import ProgramOutcome, RunListener
-from cluster.systems.sim.servers.files import load_simulated_servers
-from cluster.systems.sim.servers.variants import apply_params
-from cluster.systems.sim.setup import ProgramSetup
 from cluster.telemetry.event_types.traffic import StderrLine, StderrLogged
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.user_systems.sim.run.launcher import Launcher
+from cluster.user_systems.sim.run.outcome import ProgramOutcome, RunListener
+from cluster.user_systems.sim.servers.files import load_simulated_servers
+from cluster.user_systems.sim.servers.variants import apply_params
+from cluster.user_systems.sim.setup import ProgramSetup
 from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.examples import find_shipped_server
 from tui.cli.own.lab_spec import MESSAGE_NODE_OPTIONS, parse_param

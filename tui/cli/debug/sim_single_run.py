@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.run.launcher import Launcher
-from cluster.systems.sim.run.outcome import ProgramOutcome, RunListener
-from cluster.systems.sim.search.totals import ProgramTotals
-from cluster.systems.sim.setup import ProgramSetup
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.run.launcher import Launcher
+from cluster.user_systems.sim.run.outcome import ProgramOutcome, RunListener
+from cluster.user_systems.sim.search.totals import ProgramTotals
+from cluster.user_systems.sim.setup import ProgramSetup
 from tui.cli.debug.sweep_progress import Progress
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from cluster.core.errors import FaultlineError
 from cluster.runtime.extras import install_command
-from cluster.systems.server_spec import build_server_spec
 from cluster.text.escaping import quote_path
+from cluster.user_systems.server_spec import build_server_spec
 from scenarios.catalog import CatalogEntry, command_argument, list_entries, load_incident
 from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.engine.resumable import is_active_checkpoint

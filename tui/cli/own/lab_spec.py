@@ -15,9 +15,9 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.server_file.addresses import PORT_MAX
 from cluster.server_file.arguments import is_address
 from cluster.server_file.loading import is_server_file
-from cluster.systems.programs.options import parse_clients, parse_leader, resolve_command, user_python_path
-from cluster.systems.targets import kind_of
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from cluster.user_systems.programs.options import parse_clients, parse_leader, resolve_command, user_python_path
+from cluster.user_systems.targets import kind_of
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own import options as own_options
 from tui.cli.own.examples import find_shipped_server
@@ -55,7 +55,7 @@ def build_lab_spec(options: dict[str, Any]) -> LabSpec:
 
 
 def _build_server_spec(options: dict[str, Any]) -> LabSpec:
-    from cluster.systems.server_spec import build_server_spec
+    from cluster.user_systems.server_spec import build_server_spec
 
     path, *arguments = options["program"]
     if arguments and not any(map(is_address, options["program"])):
@@ -87,7 +87,7 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
 def _add_invariants(own: UserNodeOptions, paths: tuple[str, ...]) -> UserNodeOptions:
     if not paths:
         return own
-    from cluster.systems.router.invariant_files import load_invariants
+    from cluster.user_systems.router.invariant_files import load_invariants
 
     load_invariants(paths)  # so that a mistake in a file is reported before any node starts
     return replace(own, invariant_files=tuple(map(os.path.abspath, dict.fromkeys(paths))))
@@ -128,7 +128,7 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
         record=options["record"],
         workload_rate=options["rate"],
         clients=parse_clients(options["clients"], len(nodes)),
-        preloads=("cluster.systems.router.process",),
+        preloads=("cluster.user_systems.router.process",),
         user_nodes=own,
     )
 

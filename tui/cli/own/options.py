@@ -19,10 +19,10 @@ import click
 from cluster.commands.quantities import parse_duration, parse_number
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.systems.nemesis import check_kinds, resolve_kinds
-from cluster.systems.programs.options import PYTHON_NAME, parse_nodes
-from cluster.systems.targets import MESSAGE_NODES
 from cluster.text.input_files import read_text
+from cluster.user_systems.nemesis import check_kinds, resolve_kinds
+from cluster.user_systems.programs.options import PYTHON_NAME, parse_nodes
+from cluster.user_systems.targets import MESSAGE_NODES
 from tui.cli.completers import complete
 from tui.cli.exits import GOOD, print_error
 from tui.cli.option_groups import GroupedCommand

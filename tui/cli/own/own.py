@@ -15,11 +15,11 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros
 from cluster.runtime.manual import locate_page
 from cluster.runtime.standard_streams import TerminalText
-from cluster.systems.targets import Servers
-from cluster.systems.workloads import WORKLOADS
-from cluster.systems.workloads.topology import TOPOLOGIES
 from cluster.telemetry.specs import SEED_MAX, LabSpec, UserNodeOptions
 from cluster.text.input_files import read_script
+from cluster.user_systems.targets import Servers
+from cluster.user_systems.workloads import WORKLOADS
+from cluster.user_systems.workloads.topology import TOPOLOGIES
 from tui.cli.completers import THEME_OPTION, complete
 from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.handover import HANDOVER
@@ -337,8 +337,8 @@ def _has_terminal(script: str) -> bool:
 def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
     if not path:
         return []
-    from cluster.systems.maelstrom.ordering import check_ordered_script
-    from cluster.systems.server_spec import dialect_of
+    from cluster.user_systems.maelstrom.ordering import check_ordered_script
+    from cluster.user_systems.server_spec import dialect_of
 
     name, text = read_script(path)
     lines = parse_script_lines(text, name, spec.node_names, dialect_of(spec))

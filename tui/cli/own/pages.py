@@ -23,11 +23,11 @@ from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import list_spellings, mask_credentials, mask_sentence, mask_source_code
 from cluster.server_file.placeholders import expand_constants
 from cluster.server_file.tokens import find_tokens, name_strings
-from cluster.systems.targets import kind_of
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
 from cluster.text.output_files import write_atomically
+from cluster.user_systems.targets import kind_of
 from tui.cli.debug.sweep_progress import interrupt_on_termination
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.own.options import create_log_dir, remove_options

@@ -10,8 +10,8 @@ import click
 from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_credentials
-from cluster.systems.targets import Servers
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from cluster.user_systems.targets import Servers
 from tui.cli.launcher_name import with_launcher_name
 
 
@@ -22,7 +22,7 @@ def format_sim_command(spec: LabSpec) -> str:
         return ""
     if own.servers is not None:
         return _format_for_servers(own, own.servers)
-    from cluster.systems.sim.runtimes.choice import has_shim
+    from cluster.user_systems.sim.runtimes.choice import has_shim
 
     argv = [os.fsdecode(word) for word in own.command]
     if not has_shim(argv) and not is_x86_64_linux():

@@ -77,7 +77,7 @@ def _check_python() -> Finding:
 
 def _explain_shim_failure() -> str:
     """Try the shim on this interpreter and on `python3`, which runs a `.py` node. Return the first error, or ""."""
-    from cluster.systems.sim.runtimes.choice import try_python_shim
+    from cluster.user_systems.sim.runtimes.choice import try_python_shim
 
     interpreters = {os.path.realpath(path): path for path in (sys.executable, shutil.which("python3")) if path}
     file_limits = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -308,7 +308,7 @@ def _check_disk_faults() -> Finding:
 
 
 def _check_native_runtime() -> Finding:
-    from cluster.systems.sim.runtimes.native.build import explain_unavailable
+    from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
 
     if reason := explain_unavailable():
         return Finding(

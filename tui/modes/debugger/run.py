@@ -31,17 +31,17 @@ from cluster.debugger.diagrams.diagram import Diagram
 from cluster.debugger.diagrams.diagram_rows import HELD, DiagramRow
 from cluster.debugger.logged_run import LoggedRun
 from cluster.debugger.search.patterns import Match
-from cluster.debugger.systems.claims import EntryCited
-from cluster.debugger.systems.requests.debugger import RequestDebugger
-from cluster.debugger.systems.requests.queries import EntryMatch
-from cluster.debugger.systems.requests.rows import select_followed
-from cluster.debugger.systems.requests.timeline import Entry
-from cluster.debugger.systems.run import ObservedRun
-from cluster.debugger.systems.steps import find_story_step
+from cluster.debugger.user_systems.claims import EntryCited
+from cluster.debugger.user_systems.requests.debugger import RequestDebugger
+from cluster.debugger.user_systems.requests.queries import EntryMatch
+from cluster.debugger.user_systems.requests.rows import select_followed
+from cluster.debugger.user_systems.requests.timeline import Entry
+from cluster.debugger.user_systems.run import ObservedRun
+from cluster.debugger.user_systems.steps import find_story_step
 from cluster.sim.debugging.branch import Branch as SimulatedBranch
 from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.reenactment.saved_branch import find_plan
-from cluster.systems.logs.debugging import LogRun
+from cluster.user_systems.logs.debugging import LogRun
 from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.target import CLEARED_OUTPUT_FIELDS, DebugTarget, Destination
 from tui.modes.debugger.view import Branch, DebugView

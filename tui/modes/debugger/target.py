@@ -8,7 +8,7 @@ from typing import Final, Protocol
 import msgspec
 from msgspec.structs import replace
 
-from cluster.debugger.systems.requests.timeline import Entry
+from cluster.debugger.user_systems.requests.timeline import Entry
 from tui.modes.debugger.view import DebugView
 
 # The `DebugView` field values that clear the command output.

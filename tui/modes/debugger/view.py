@@ -15,8 +15,8 @@ from cluster.debugger.answers.reasons import Reason
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.built_in.step_views import StepViews
 from cluster.debugger.diagrams.diagram_rows import DiagramRow
-from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
 from cluster.debugger.traces.trace import RunTrace
+from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
 from cluster.failure_story.model import FailureStory
 from cluster.telemetry.events import LabOpened
 from tui.state import ModeView

@@ -12,7 +12,7 @@ from cluster.debugger.picture.clip import Clip, Footage
 from cluster.debugger.picture.episodes import clip_observed_step, clip_rest, clip_value
 from cluster.debugger.picture.focus import Focus
 from cluster.debugger.picture.observed import ObservedFocus
-from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.recorded_trace import load_observed_run
 from cluster.lab.session.recording import Recording
 from cluster.telemetry.reducers.spreads import Spread

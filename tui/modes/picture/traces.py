@@ -10,7 +10,7 @@ from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import MS, SECOND, Micros
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.picture.focus import RUMOUR, SUSPICION, Focus
-from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.playback import Playback
 from cluster.lab.session.recorded_trace import END_OF_TIME_US, load_recorded_run
 from cluster.lab.session.recording import Recording

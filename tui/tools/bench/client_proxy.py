@@ -19,7 +19,7 @@ from typing import Final, NamedTuple
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
 from cluster.server_file.addresses import LOOPBACK
-from cluster.systems.server_spec import build_server_spec
+from cluster.user_systems.server_spec import build_server_spec
 from tui.tools.bench.proxy_overhead import running_lab
 
 _SERVER: Final = Path(__file__).with_name("stream_server.py")

@@ -8,9 +8,9 @@ from typing import Final
 
 import msgspec
 
-from cluster.systems.sim.plan import SweepPlan, build_plan
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.text.output_files import write_atomically
+from cluster.user_systems.sim.plan import SweepPlan, build_plan
 
 FAULTY_LINE_MARK: Final = "the faulty line runs"
 _FAULTY_PLACE = "\0"

@@ -25,11 +25,11 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.lab.session.live import LiveSession
 from cluster.server_file.addresses import LOOPBACK
 from cluster.server_file.model import Server
-from cluster.systems.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.telemetry.specs import LabSpec
+from cluster.user_systems.server_spec import NO_WORKLOAD, build_server_spec
 from tui.tools.bench.baselines.etcd import run_put_load
 from tui.tools.bench.baselines.interface import LoadResult
 

@@ -11,14 +11,14 @@ import psutil
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.runtime.platform.memory import measure_proportional_bytes
-from cluster.systems.server_spec import count_default_clients
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.plan import DEFAULT_DURATION_US, build_plan, choose_setup
-from cluster.systems.sim.run.launcher import Launcher
-from cluster.systems.sim.search.sweep import open_servers
-from cluster.systems.sim.servers.files import add_servers, load_simulated_servers
-from cluster.systems.sim.setup import ProgramSetup
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.server_spec import count_default_clients
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.plan import DEFAULT_DURATION_US, build_plan, choose_setup
+from cluster.user_systems.sim.run.launcher import Launcher
+from cluster.user_systems.sim.search.sweep import open_servers
+from cluster.user_systems.sim.servers.files import add_servers, load_simulated_servers
+from cluster.user_systems.sim.setup import ProgramSetup
 from tui.tools.bench.report import Progress, Report, Target, table
 
 _EXAMPLES = Path(__file__).parents[3] / "cluster" / "examples"

@@ -31,10 +31,10 @@ from cluster.server_file.loading import load_server_file
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import list_spellings
 from cluster.server_file.placeholders import list_passwords
-from cluster.systems.programs.options import user_python_path
-from cluster.systems.server_spec import NO_WORKLOAD, build_server_spec
-from cluster.systems.workloads import WORKLOADS
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from cluster.user_systems.programs.options import user_python_path
+from cluster.user_systems.server_spec import NO_WORKLOAD, build_server_spec
+from cluster.user_systems.workloads import WORKLOADS
 from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.engine.plan import LEVELS, Batch, Plan
 from scenarios.drill.servers.loading.causes_file import (

@@ -7,9 +7,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 
-from cluster.systems.servers.matching import search
 from cluster.text.escaping import escape_line
 from cluster.text.patterns import compile_pattern
+from cluster.user_systems.servers.matching import search
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
 from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.servers.loading.causes_file import ServerCause

@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
-from cluster.systems.app_cells.labels import name_statement
-from cluster.systems.decoding.redis import is_blocking
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
+from cluster.user_systems.app_cells.labels import name_statement
+from cluster.user_systems.decoding.redis import is_blocking
 
 NO_RESPONSE = "no response"
 _HTTP_STATUS = re.compile(r"[1-5][0-9]{2}\b")

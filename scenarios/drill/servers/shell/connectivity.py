@@ -13,7 +13,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from cluster.systems.router.namespaces import Namespaces
+from cluster.user_systems.router.namespaces import Namespaces
 from scenarios.drill.servers.shell.guard import SOCKET_NAME, find_drill_keeper
 from scenarios.drill.servers.shell.operation_client import print_response, send_request
 

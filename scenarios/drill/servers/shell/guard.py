@@ -24,7 +24,7 @@ from cluster.processes.environment import server_environment
 from cluster.runtime.platform.marks import inherited_mark_variables
 from cluster.runtime.platform.processes import die_with_parent, list_processes
 from cluster.runtime.process_tree import become_leader, kill_remaining, signal_trees
-from cluster.systems.router.namespaces import Namespaces, find_keeper
+from cluster.user_systems.router.namespaces import Namespaces, find_keeper
 
 SOCKET_NAME: Final = "shell.sock"
 FOLDER_NAME: Final = "shell"

@@ -17,9 +17,9 @@ from cluster.commands.quantities import parse_data_rate
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.lab.session.commander import LabCommander
 from cluster.server_file.model import ServerFile
-from cluster.systems.router.namespaces import Namespaces
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.text.columns import align_columns
+from cluster.user_systems.router.namespaces import Namespaces
 from scenarios.drill.servers.shell.guard import find_drill_keeper
 
 _MIB: Final = 1 << 20

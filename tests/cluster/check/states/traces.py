@@ -11,12 +11,12 @@ from unittest.mock import patch
 
 from cluster.core.types import MS
 from cluster.examples import node as library
-from cluster.systems.protocol import control
-from cluster.systems.protocol.outbox import Clock, Outbox
-from cluster.systems.states.leader import LeaderTracker
-from cluster.systems.states.node_states import NodeStates
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.reported_state import StateViolated
+from cluster.user_systems.protocol import control
+from cluster.user_systems.protocol.outbox import Clock, Outbox
+from cluster.user_systems.states.leader import LeaderTracker
+from cluster.user_systems.states.node_states import NodeStates
 
 STEPS = 200
 STEP_US = 40 * MS  # longer than a burst

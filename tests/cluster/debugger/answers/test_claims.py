@@ -17,7 +17,7 @@ from cluster.debugger.detector import suspicions
 from cluster.debugger.gossip import heartbeats
 from cluster.debugger.raft import commitment, configurations, entry_claims, replication
 from cluster.debugger.search.patterns import MESSAGE, ROLE_OR_LEADER_CHANGE, event_types
-from cluster.debugger.systems import claims as own_claims
+from cluster.debugger.user_systems import claims as own_claims
 from cluster.sim.setup import Setup
 from tests.cluster.debugger.random_questions import Tally, check_run, simulate
 from tests.cluster.debugger.verifiers import VERIFIERS, FalseClaim, verify

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.telemetry.event_types.traffic import MESSAGE_DROPPED, MessagesLogged
-from tests.cluster.debugger.systems.sample_lab import SampleLab
+from tests.cluster.debugger.user_systems.sample_lab import SampleLab
 
 
 def broadcast(*values):

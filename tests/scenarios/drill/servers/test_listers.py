@@ -17,7 +17,7 @@ from scenarios.drill.servers.comparison.postgres_dump import Dump
 from scenarios.drill.servers.comparison.store_lister import Redis
 from scenarios.drill.servers.comparison.wording import Wording
 from tests.cluster.lab.node.lab import free_ports
-from tests.cluster.systems.decoding.test_real_servers import create_folder, run_server
+from tests.cluster.user_systems.decoding.test_real_servers import create_folder, run_server
 from tests.programs import require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]

@@ -8,11 +8,11 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from cluster.core.types import SECOND
-from cluster.systems.app_cells.comparison import Kind
-from cluster.systems.app_cells.results import CellResult
-from cluster.systems.app_cells.story import CellStory, Line
-from cluster.systems.app_cells.table import Table
-from tests.cluster.systems.app_cells.traffic import FILE, USER, Traffic
+from cluster.user_systems.app_cells.comparison import Kind
+from cluster.user_systems.app_cells.judging import CellResult
+from cluster.user_systems.app_cells.story import CellStory, Line
+from cluster.user_systems.app_cells.table import Table
+from tests.cluster.user_systems.app_cells.traffic import FILE, USER, Traffic
 from tui.cli.app.commands import Commands
 from tui.cli.app.page import render_table_page
 from tui.cli.app.report import format_live_table, format_report

@@ -9,9 +9,9 @@ import tracemalloc
 
 import pytest
 
-from cluster.systems.logs import journal
-from tests.cluster.systems.logs.lines import election, frame, state
-from tests.cluster.systems.logs.timed import build_starved_election, build_stuck_follower
+from cluster.user_systems.logs import journal
+from tests.cluster.user_systems.logs.lines import election, frame, state
+from tests.cluster.user_systems.logs.timed import build_starved_election, build_stuck_follower
 from tests.programs import needs
 from tui.cli import run
 from tui.cli.own.examples import copy_examples

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.systems.sim.servers.test_state_functions import RUST
+from tests.cluster.user_systems.sim.servers.test_state_functions import RUST
 from tests.programs import needs
 from tui.cli import run
 from tui.cli.own.examples import copy_examples

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.search.rerun_budget import RerunBudget
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.search.rerun_budget import RerunBudget
 from tests.programs import needs
 from tui.cli import run
 
@@ -23,7 +23,7 @@ param = {{ bug = "never syncs", compaction = "USR1" }}
 ports = ["client"]
 cwd = "{{data}}"
 file.open = ""
-command = ["{{python}}", "-IS", "{TESTS}/cluster/debugger/systems/buggy_store.py", "{{param.bug}}", "{{client}}"]
+command = ["{{python}}", "-IS", "{TESTS}/cluster/debugger/user_systems/buggy_store.py", "{{param.bug}}", "{{client}}"]
 client = "redis://127.0.0.1:{{client}}"
 action.compact = {{ effect = "maintain", command = ["sh", "-c", "kill -{{param.compaction}} {{pid}}"] }}
 """
@@ -133,7 +133,7 @@ def test_an_interrupt_while_a_failure_is_classified_still_saves_it(sim, monkeypa
     def interrupt(*_):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("cluster.systems.sim.search.sweep.classify_failures", interrupt)
+    monkeypatch.setattr("cluster.user_systems.sim.search.sweep.classify_failures", interrupt)
     report = sim(*SEARCH, *SEEDS)
     assert (report["interrupted"], report["seeds"]) == (True, 1)
     assert Path(report["violations"][0]["repro"]).exists()
@@ -147,14 +147,14 @@ def test_an_interrupt_while_a_known_failure_is_replayed_keeps_the_report(sim, mo
     Path("store.toml").write_text(f'{server}server.store.ready.command = ["true"]\n')
     plain = ("store.toml", "--faults", "none", "--for", "1s", "--seeds", "0", "--no-shrink")
     repro = sim(*plain)["violations"][0]["repro"]
-    monkeypatch.setattr("cluster.systems.sim.search.known.run_program", interrupt)
+    monkeypatch.setattr("cluster.user_systems.sim.search.known.run_program", interrupt)
     report = sim(*plain, "--known", repro)
     assert (report["interrupted"], report["known"]) == (True, {repro: 1})
 
 
 def test_a_fragile_bug_keeps_three_repros_of_which_the_first_is_one(sim, monkeypatch):
     """Each seed is classified as if all reruns had missed the bug, so it keeps all of its kinds of fault."""
-    monkeypatch.setattr("cluster.systems.sim.search.needs._Reduction._try", lambda *_: False)
+    monkeypatch.setattr("cluster.user_systems.sim.search.needs._Reduction._try", lambda *_: False)
     server = 'workload = "none"\nserver.store.command = ["sh", "-c", "sleep 0.3; echo fatal: broken >&2; exit 1"]\n'
     actions = "".join(f'server.store.action.{name}.command = ["true"]\n' for name in "abc")
     Path("store.toml").write_text(f'{server}server.store.ready.command = ["true"]\n{actions}')
@@ -201,7 +201,7 @@ def test_a_probe_finds_the_second_bug_of_a_seed_that_repeats_the_first(sim, monk
 
 
 def test_a_failure_that_had_no_time_is_not_called_shrunk(sim, monkeypatch, capsys):
-    monkeypatch.setattr("cluster.systems.sim.search.sweep._OVERTIME_MIN_S", 0)
+    monkeypatch.setattr("cluster.user_systems.sim.search.sweep._OVERTIME_MIN_S", 0)
     Path("store.toml").write_text(BROKEN_AT_START)
     search = ("store.toml", "--explore", "1us", "--for", "4s", "--jobs", "1")
     [failure] = sim(*search)["violations"]
@@ -219,7 +219,7 @@ def test_the_deadline_stops_a_run_and_keeps_the_saved_repro(sim, monkeypatch):
     def expire(launcher, failing, *_):
         run_program(launcher._replace(deadline_s=0), failing.setup)
 
-    monkeypatch.setattr("cluster.systems.sim.search.sweep_repros.shrink", expire)
+    monkeypatch.setattr("cluster.user_systems.sim.search.sweep_repros.shrink", expire)
     Path("store.toml").write_text(BROKEN_AT_START)
     report = sim("store.toml", "--explore", "1h", "--for", "4s", "--seeds", "0")
     [failure] = report["violations"]

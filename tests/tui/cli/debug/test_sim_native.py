@@ -14,9 +14,9 @@ import psutil
 import pytest
 
 import faultline
-from cluster.systems.sim.runtimes.choice import resolve_native
-from cluster.systems.sim.runtimes.process import NodeProcess
-from cluster.systems.sim.runtimes.turns import NodeHung
+from cluster.user_systems.sim.runtimes.choice import resolve_native
+from cluster.user_systems.sim.runtimes.process import NodeProcess
+from cluster.user_systems.sim.runtimes.turns import NodeHung
 from tests.architecture.source import CHECKOUT
 from tests.cluster.lab.supervisor.labs import ProcessWatcher, read_descendants
 from tests.cluster.sim.sweep.test_dask_engine import farm
@@ -25,7 +25,7 @@ from tests.programs import needs, require
 from tui.cli import run
 
 pytestmark = [pytest.mark.exhaustive, needs("native")]
-NODES = CHECKOUT / "tests/cluster/systems/sim/native_nodes"
+NODES = CHECKOUT / "tests/cluster/user_systems/sim/native_nodes"
 COUNTER = ("-w", "g-counter", "-n", "2", "--rate", "10", "--for", "4s")
 POWER = (*COUNTER, "--faults", "crash,power", "--seeds", "0..3")
 IDS = ("-w", "unique-ids", "-n", "2", "--rate", "10", "--for", "3s", "--faults", "none", "--seeds", "0..1")

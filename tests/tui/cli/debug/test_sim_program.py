@@ -16,12 +16,12 @@ import psutil
 import pytest
 
 from cluster.runtime.platform.system import is_x86_64_linux
-from cluster.systems.sim.messages import loops
-from cluster.systems.sim.runtimes import pipes, process
-from cluster.systems.sim.search import experiments, shrink
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
-from tests.cluster.systems.sim import planted_node
-from tests.cluster.systems.sim.programs import PYTHON
+from cluster.user_systems.sim.messages import loops
+from cluster.user_systems.sim.runtimes import pipes, process
+from cluster.user_systems.sim.search import experiments, shrink
+from tests.cluster.user_systems.sim import planted_node
+from tests.cluster.user_systems.sim.programs import PYTHON
 from tests.e2e.cli_process import environment
 from tui.cli import run
 from tui.cli.own.sim_command import format_sim_command
@@ -135,8 +135,8 @@ def test_failure_is_shrunk_replayed_and_swept_again_after_the_fix(sim, monkeypat
     assert "can make a run miss a rare bug; to search further, add --seeds 3..502" in out
 
     with monkeypatch.context() as patch:  # a run that was stopped does not show that the failure is gone
-        patch.setattr("cluster.systems.sim.messages.run._MESSAGES_PER_NODE_S_MAX", 0)
-        patch.setattr("cluster.systems.sim.messages.run._MESSAGES_PER_NODE_OPERATION_MAX", 0)
+        patch.setattr("cluster.user_systems.sim.messages.run._MESSAGES_PER_NODE_S_MAX", 0)
+        patch.setattr("cluster.user_systems.sim.messages.run._MESSAGES_PER_NODE_OPERATION_MAX", 0)
         code, out, _ = sim("--repro", repro, *NODE)
     assert (code, "message storm" in out, "does not show" in out) == (3, True, False)
 
@@ -395,7 +395,7 @@ def test_report_says_which_repro_could_not_be_written(sim, monkeypatch, successe
             raise OSError(errno.ENOSPC, "No space left on device")
         path.write_bytes(data)
 
-    monkeypatch.setattr("cluster.systems.sim.search.sweep_repros.write_atomically", write_until_full)
+    monkeypatch.setattr("cluster.user_systems.sim.search.sweep_repros.write_atomically", write_until_full)
     monkeypatch.setattr(shrink, "RUNS_MAX", 3)
     code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0", "--details")
     assert (code, err.count("faultline: saved "), "No space left" in err) == (1, successes, True)

@@ -11,8 +11,8 @@ from cluster.core.types import SECOND
 from cluster.scripts.schedule import default_run_length_us
 from cluster.sim.run import run as run_setup
 from cluster.sim.setup import Setup
-from cluster.systems.sim.plan import build_plan
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.user_systems.sim.plan import build_plan
 from tests.e2e.test_script_table import ECHO, FORGETFUL_ECHO, SERVERS
 from tests.programs import needs
 from tui.cli import run

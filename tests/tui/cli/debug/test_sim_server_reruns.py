@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 import cluster
-from cluster.systems.sim.search import sweep_repros
-from cluster.systems.sim.search.shrink import Shrinker
-from cluster.systems.sim.servers.run import ServerRun
 from cluster.telemetry.display.check_names import display_check
+from cluster.user_systems.sim.search import sweep_repros
+from cluster.user_systems.sim.search.shrink import Shrinker
+from cluster.user_systems.sim.servers.run import ServerRun
 from tests.programs import needs
 from tui.cli import run
 from tui.cli.debug.sweep_progress import interrupt_on_termination

@@ -18,9 +18,9 @@ import psutil
 import pytest
 
 import faultline
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.repros import dependencies
-from cluster.systems.sim.search import determinism
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.repros import dependencies
+from cluster.user_systems.sim.search import determinism
 from tests.cluster.lab.supervisor.labs import ProcessWatcher, read_descendants
 from tests.cluster.sim.sweep.test_dask_engine import farm
 from tests.e2e.cli_process import environment

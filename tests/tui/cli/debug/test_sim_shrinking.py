@@ -13,11 +13,11 @@ import psutil
 import pytest
 from msgspec.structs import replace
 
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.plan import choose_setup
-from cluster.systems.sim.run.launcher import CUT_SHORT
-from cluster.systems.sim.search import candidates
-from tests.cluster.systems.sim.test_driver import make_plan, open_planted
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.plan import choose_setup
+from cluster.user_systems.sim.run.launcher import CUT_SHORT
+from cluster.user_systems.sim.search import candidates
+from tests.cluster.user_systems.sim.test_driver import make_plan, open_planted
 from tests.e2e.cli_process import environment
 from tests.programs import needs
 from tui.cli import run
@@ -33,7 +33,7 @@ SWEEP = ("--faults", "crash,pause", "--for", "6s", "--rate", "20", "--seeds", "0
 # Stops for good once a worker has finished a run.
 STALLED_MAIN = """
 import sys, threading
-from cluster.systems.sim.search import candidates
+from cluster.user_systems.sim.search import candidates
 from tui.cli import main
 
 def stall(*arguments, speculate=candidates.CandidateRunner._speculate):

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.sim.sweep.engines import run_chunk
-from cluster.systems.sim.plan import build_plan, choose_setup
-from cluster.systems.sim.run.state_options import parse_state_options
-from cluster.systems.sim.search.sweep import open_program, sweep_program
 from cluster.telemetry.specs import UserNodeOptions
-from tests.cluster.systems.sim.programs import PYTHON
+from cluster.user_systems.sim.plan import build_plan, choose_setup
+from cluster.user_systems.sim.run.state_options import parse_state_options
+from cluster.user_systems.sim.search.sweep import open_program, sweep_program
+from tests.cluster.user_systems.sim.programs import PYTHON
 from tests.e2e import cli_process
 from tests.e2e.conftest import runtime  # noqa: F401 - fixture
 from tests.programs import needs
@@ -174,7 +174,7 @@ def test_missing_key_is_judged_over_the_whole_sweep(cli, monkeypatch, condition,
         setup = choose_setup(plan, seed)
         return replace(setup, operations=setup.operations[: 12 if seed < 2 else None])
 
-    monkeypatch.setattr("cluster.systems.sim.search.sweep.choose_setup", choose_short_setups_first)
+    monkeypatch.setattr("cluster.user_systems.sim.search.sweep.choose_setup", choose_short_setups_first)
     Path("rules.py").write_text(f"def rule(states):\n    s = states['n0']['s']\n    assert {condition}")
     watch = "s=dict.fromkeys(['early', 'late'][: 1 + (self.served > 12)], self.served)"
     options = ("-n", "1", "--for", "4s", "--seeds", "0..2", "--watch", watch, "--invariant", "rules.py", "--strict")

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.plan import choose_setup
-from tests.cluster.systems.sim.servers.rig import open_sweep, python_table
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.plan import choose_setup
+from tests.cluster.user_systems.sim.servers.rig import open_sweep, python_table
 from tests.programs import needs
 from tui.cli import run
 

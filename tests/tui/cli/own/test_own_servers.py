@@ -94,7 +94,7 @@ def test_error_is_one_line_that_names_the_cause(runs, capsys, line, code, cause)
 
 
 def test_several_running_servers_share_a_lab(runs, monkeypatch):
-    monkeypatch.setattr("cluster.systems.server_spec.is_free", lambda _port: True)
+    monkeypatch.setattr("cluster.user_systems.server_spec.is_free", lambda _port: True)
     line = "db=127.0.0.1:7 Cache=redis://127.0.0.1:8 --proxy-port CACHE=9 --allow-other-users --headless"
     assert run(["own", *line.split()]) == 0
     file = runs[0][0].user_nodes.servers

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.debugger.debugger import ReadOnlyDebugger
-from cluster.debugger.systems.requests.wording import build_response_arrow
+from cluster.debugger.user_systems.requests.wording import build_response_arrow
 from cluster.failure_story.model import FailureStory, StoryLine
 from cluster.telemetry.view import ClusterView
-from tests.cluster.debugger.systems.requests.application_runs import NAMES, RECORDING, build_run, request
+from tests.cluster.debugger.user_systems.requests.application_runs import NAMES, RECORDING, build_run, request
 from tests.tui.modes.debugger.test_story import open_debugger, press, selected_row  # noqa: F401 - a fixture
 from tests.tui.running_app import painted, text_of, visible
 from tui.browser.run_page.picture import draw_story

@@ -8,7 +8,7 @@ from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types.servers import FOLLOWER, LEADER, UNRESPONSIVE, ServerInfo, ServerPort
 from cluster.telemetry.event_types.traffic import LinkTraffic, NodeTraffic, TrafficCounted
-from tests.cluster.debugger.systems.sample_lab import SampleLab
+from tests.cluster.debugger.user_systems.sample_lab import SampleLab
 
 
 def sample_servers(count=3, group="etcd"):

@@ -8,7 +8,7 @@ from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types.reported_state import ReportedLog, StateFact, StateViolated
 from cluster.telemetry.event_types.traffic import MESSAGE_DROPPED, TrafficCounted
-from tests.cluster.debugger.systems.sample_lab import NODES, SampleLab
+from tests.cluster.debugger.user_systems.sample_lab import NODES, SampleLab
 
 
 def log_of(*terms):

@@ -12,7 +12,7 @@ from cluster.commands.dialect import USER_NODE_LAB
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.event_types.traffic import MESSAGE_DELIVERED, MESSAGE_HELD
-from tests.cluster.debugger.systems.sample_lab import SampleLab, lost_broadcast, minority_write
+from tests.cluster.debugger.user_systems.sample_lab import SampleLab, lost_broadcast, minority_write
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
 from tui.app import FaultlineApp

@@ -7,7 +7,7 @@ import pytest
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.event_types.traffic import LinkTraffic, NodeTraffic, TrafficCounted, TypeTraffic
-from tests.cluster.debugger.systems.sample_lab import SampleLab, lost_broadcast
+from tests.cluster.debugger.user_systems.sample_lab import SampleLab, lost_broadcast
 from tests.tui.row_text import joined_text, line_with, lines, style_of
 from tui.modes.lab.state import LabState
 from tui.modes.own.mode import UserNodeMode

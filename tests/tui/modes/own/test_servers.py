@@ -17,7 +17,7 @@ from cluster.telemetry.events import ProcessChanged, RoleReported
 from cluster.telemetry.replay.chapters import build_outline
 from cluster.telemetry.replay.outline import Chapter, Outline, PlaybackProgress
 from cluster.telemetry.view import EMPTY
-from tests.cluster.debugger.systems.sample_lab import SampleLab
+from tests.cluster.debugger.user_systems.sample_lab import SampleLab
 from tests.tui.fake_session import FakeSession
 from tests.tui.modes.own.sample_servers import link, sample_servers, split_brain
 from tests.tui.modes.own.test_app import User

@@ -9,7 +9,7 @@ import pytest
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
-from tests.cluster.debugger.systems.sample_lab import NODES, SampleLab
+from tests.cluster.debugger.user_systems.sample_lab import NODES, SampleLab
 from tests.tui.modes.own.sample_states import divergent_logs, log_of, relayed_value
 from tests.tui.modes.own.test_app import dashboard
 from tests.tui.modes.own.test_panes import UI

@@ -1,11 +1,11 @@
 """The watched state of a simulated run, in LEADERS and in the debugger's RAFT LOGS."""
 
 from cluster.debugger.debugger import ReadOnlyDebugger
-from cluster.systems.sim.messages.watched_roles import WatchedRoles
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
-from tests.cluster.debugger.systems.sample_lab import NODES
-from tests.cluster.debugger.systems.test_states import overwritten_log
+from cluster.user_systems.sim.messages.watched_roles import WatchedRoles
+from tests.cluster.debugger.user_systems.sample_lab import NODES
+from tests.cluster.debugger.user_systems.test_states import overwritten_log
 from tests.tui.modes.debugger.test_controller import Driver
 from tui.modes.debugger.run import DebugRun
 from tui.modes.own.mode import UserNodeTimelineMode

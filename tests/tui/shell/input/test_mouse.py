@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.cluster.debugger.systems.sample_lab import SampleLab
+from tests.cluster.debugger.user_systems.sample_lab import SampleLab
 from tests.tui.fake_session import FakeSession
 from tests.tui.modes.debugger.test_timeline_tab import TracedSession, open_timeline
 from tests.tui.modes.own.sample_servers import sample_servers

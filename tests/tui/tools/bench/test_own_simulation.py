@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import SECOND
-from cluster.systems.sim.runtimes.native.build import explain_unavailable
+from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
 from tests.programs import needs
 from tui.tools.bench.simulated_servers import measure_servers
 from tui.tools.bench.suites.own import measure_simulation
@@ -35,7 +35,7 @@ def test_servers_have_a_speed_and_a_peak_memory():
 
 def test_missing_servers_are_skipped(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr("cluster.systems.server_spec.find_embedded_valkey", lambda: None)
+    monkeypatch.setattr("cluster.user_systems.server_spec.find_embedded_valkey", lambda: None)
     report = measure_servers(lambda _: None)
     assert report.document == {"etcd_simulation": None, "redis_simulation": None}
     assert sum("skipped: " in line for line in report.lines) == 2

@@ -19,8 +19,8 @@ from cluster.debugger.answers.reasons import Reason, in_time_order, render_reaso
 from cluster.debugger.answers.why import direct_cause, explain_message, explain_turn, find_causing_turn
 from cluster.debugger.debug_commands import command_name
 from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
-from cluster.debugger.systems.claims import EntryCited
 from cluster.debugger.traces.trace import RunTrace
+from cluster.debugger.user_systems.claims import EntryCited
 from cluster.telemetry.tracing.input_kinds import PRE_VOTE_RESPONSE, VOTE_RESPONSE
 from cluster.telemetry.tracing.turns import Turn
 from tui.modes.debugger.panes import selection

@@ -23,10 +23,10 @@ from cluster.debugger.answers.why import find_deciding_turn
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.diagrams.diagram_rows import DiagramRow, count_messages
 from cluster.debugger.raft.summaries import build_raft_effects, carried_entry_range
-from cluster.debugger.systems.rendering import find_leadership_change, format_field_change, list_log_phrases
-from cluster.debugger.systems.states import build_state_effects, find_state_change
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of
+from cluster.debugger.user_systems.rendering import find_leadership_change, format_field_change, list_log_phrases
+from cluster.debugger.user_systems.states import build_state_effects, find_state_change
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.tracing.input_kinds import (
     APPEND,

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from cluster.debugger.answers.violations import list_violations
 from cluster.debugger.debug_commands import command_name
-from cluster.debugger.systems.requests.rows import find_opening
-from cluster.debugger.systems.steps import find_story_entry
+from cluster.debugger.user_systems.requests.rows import find_opening
+from cluster.debugger.user_systems.steps import find_story_entry
 from tui.modes.debugger.controller import MESSAGE_PANE, WHY_PANE
 from tui.modes.debugger.panes.selection import selected_step
 from tui.modes.debugger.run import DebugRun

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.debugger.answers.reasons import Reason
 from cluster.debugger.debug_commands import parse_pattern_line
-from cluster.debugger.systems.claims import EntryCited
-from cluster.debugger.systems.requests.queries import find_entries
-from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
+from cluster.debugger.user_systems.claims import EntryCited
+from cluster.debugger.user_systems.requests.queries import find_entries
+from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
 from tui.modes.debugger.panes import matches, selection
 from tui.modes.debugger.search import SearchController
 from tui.modes.debugger.target import Destination

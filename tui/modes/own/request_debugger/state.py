@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from functools import lru_cache
 from heapq import merge
 
-from cluster.debugger.systems.requests.rows import RequestRow, join_rows, select_all
-from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
+from cluster.debugger.user_systems.requests.rows import RequestRow, join_rows, select_all
+from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import ModeState, UiState
 

@@ -16,10 +16,10 @@ from cluster.debugger.answers.violations import list_violations
 from cluster.debugger.debug_commands import command_name
 from cluster.debugger.debugger import WriteFile
 from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, HELD
-from cluster.debugger.systems.claims import SendCause
-from cluster.debugger.systems.evidence import SIMULATED_RUN
-from cluster.debugger.systems.run import ObservedRun
 from cluster.debugger.traces.participants import is_node
+from cluster.debugger.user_systems.claims import SendCause
+from cluster.debugger.user_systems.evidence import SIMULATED_RUN
+from cluster.debugger.user_systems.run import ObservedRun
 from cluster.telemetry.tracing.observed import ObservedMessage
 from tui.modes.debugger.controller import DIAGRAM_PANE, WHY_PANE, DebuggerController
 from tui.modes.debugger.navigator import DiagramNavigator

@@ -17,7 +17,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Role
 from cluster.debugger.debugger import ReadOnlyDebugger, WriteFile
 from cluster.debugger.diagrams.diagram_rows import HELD, DiagramRow
-from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.recorded_trace import END_OF_TIME_US, load_observed_run
 from cluster.lab.session.recording import Recording
 from cluster.telemetry.event_types import traffic

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from cluster.debugger.debugger import WriteFile
 from cluster.debugger.diagrams.diagram_rows import HELD
-from cluster.debugger.systems.run import ObservedRun
+from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.playback import Playback
 from cluster.lab.session.recording import Recording
 from cluster.telemetry.event_types.traffic import InterceptionChanged, MessagesLogged, MessagesManipulated

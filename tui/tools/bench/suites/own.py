@@ -28,14 +28,14 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.lab.session.live import LiveSession
 from cluster.processes.cleaner import remove_on_exit
 from cluster.runtime.platform import namespaces, sync_calls
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.plan import build_plan, choose_setup
-from cluster.systems.sim.runtimes.native.build import explain_unavailable, run_compiler
-from cluster.systems.sim.search.sweep import open_program
 from cluster.telemetry.event_types.traffic import PHASE_FINISHED, PHASE_RUNNING, TrafficCounted
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.telemetry.view import ClusterView
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.plan import build_plan, choose_setup
+from cluster.user_systems.sim.runtimes.native.build import explain_unavailable, run_compiler
+from cluster.user_systems.sim.search.sweep import open_program
 from tui.option_types import Duration
 from tui.tools.bench.client_proxy import measure_client_overhead
 from tui.tools.bench.proxy_overhead import IN_FLIGHT, Mechanism, measure_overhead
@@ -83,7 +83,7 @@ async def _run_lab(workload: Literal["ring", "idle", "flood"], nodes: int, rate:
             initial_voters=names,
             workload_rate=rate,
             clients=1,
-            preloads=("cluster.systems.router.process",),
+            preloads=("cluster.user_systems.router.process",),
             user_nodes=UserNodeOptions(command=command, workload="echo", duration_us=for_us),
         )
     )

@@ -18,14 +18,14 @@ import click
 import msgspec
 
 from cluster.processes.cleaner import remove_on_exit
-from cluster.systems.sim.driver import run_program
-from cluster.systems.sim.plan import choose_setup, choose_timed_setup
-from cluster.systems.sim.run.outcome import ProgramOutcome
-from cluster.systems.sim.search.sweep import open_program
 from cluster.telemetry.event_types.reported_state import StateViolated
 from cluster.telemetry.event_types.traffic import StderrLogged
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.user_systems.sim.driver import run_program
+from cluster.user_systems.sim.plan import choose_setup, choose_timed_setup
+from cluster.user_systems.sim.run.outcome import ProgramOutcome
+from cluster.user_systems.sim.search.sweep import open_program
 from tui.tools.bench.parameters import ListOf
 from tui.tools.bench.planted_bugs import FAULTY_LINE_MARK, PlantedBug, load_bugs
 from tui.tools.bench.report import Progress, Report, Target, table

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
-from cluster.debugger.systems.requests.wording import describe_aftermath, describe_result
+from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
+from cluster.debugger.user_systems.requests.wording import describe_aftermath, describe_result
 from cluster.text.plaintext import mask_controls
 from tui.modes.debugger.panes.selection import debugger_state
 from tui.modes.debugger.view import DebugView

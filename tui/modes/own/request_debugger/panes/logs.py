@@ -7,7 +7,7 @@ from bisect import bisect_left
 from functools import lru_cache
 
 from cluster.core.types import MS, SECOND
-from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
+from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
 from cluster.text.plaintext import mask_controls
 from cluster.text.stderr_errors import names_error
 from tui.modes.debugger.panes import story, why

@@ -7,9 +7,9 @@ from functools import lru_cache
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.debugger.systems.requests.rows import RequestRow
-from cluster.debugger.systems.requests.timeline import Entry, RequestTimeline
-from cluster.debugger.systems.requests.wording import build_request_arrow, build_response_arrow
+from cluster.debugger.user_systems.requests.rows import RequestRow
+from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
+from cluster.debugger.user_systems.requests.wording import build_request_arrow, build_response_arrow
 from cluster.telemetry.display.sequence import Actor, Condition, Sequence, Step, Tone
 from tui.modes.debugger.panes import diagram
 from tui.modes.debugger.panes.branch_alignment import compared_branches

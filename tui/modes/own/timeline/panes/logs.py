@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from cluster.debugger.systems.states import state_at
+from cluster.debugger.user_systems.states import state_at
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY
 from tui.modes.debugger.panes import lifelines, selection

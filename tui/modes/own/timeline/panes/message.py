@@ -19,11 +19,11 @@ from cluster.debugger.answers.descriptions import (
     format_seconds,
 )
 from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD
-from cluster.debugger.systems.exchanges import find_turn_stderr, is_truncated
-from cluster.debugger.systems.explainer import ObservedProtocols
-from cluster.debugger.systems.rendering import format_alteration, format_fields
-from cluster.debugger.systems.states import find_state_change, list_fields, state_at
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
+from cluster.debugger.user_systems.exchanges import find_turn_stderr, is_truncated
+from cluster.debugger.user_systems.explainer import ObservedProtocols
+from cluster.debugger.user_systems.rendering import format_alteration, format_fields
+from cluster.debugger.user_systems.states import find_state_change, list_fields, state_at
 from cluster.telemetry.event_types.traffic import MessageRecord, StderrLine
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.tracing.observed import Delivered, Noted, ObservedMessage

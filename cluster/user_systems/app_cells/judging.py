@@ -1,0 +1,166 @@
+"""Runs one cell, and decides whether it has passed, has failed, or proves nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, Literal, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.types import MS, Micros
+from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
+from cluster.server_file.model import Server, ServerFile
+from cluster.telemetry.applications.work import Work
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.events import UnexpectedExit
+from cluster.telemetry.verdict import Verdict
+from cluster.text.phrases import join_words
+from cluster.user_systems.app_cells.runs import Fault, Run, Runner
+
+_LATER_STOP_US: Final[Micros] = 271 * MS  # irregular, so that it falls into another part of a driver's loop
+_HARMLESS_PAUSE_US: Final[Micros] = MS
+
+
+class CellResult(msgspec.Struct, frozen=True, kw_only=True):
+    """`checks` are those that a "fail" has violated. `reason` explains an "unknown".
+
+    Attributes:
+        exited: The drivers that the fault has made exit, and that were restarted.
+        dropped: The kinds of request that a cell which has passed no longer sends.
+        is_changed: Whether the `reason` is that the cell has ended unlike the baseline.
+    """
+
+    state: Literal["pass", "fail", "unknown"]
+    checks: tuple[str, ...] = ()
+    reason: str = ""
+    exited: tuple[str, ...] = ()
+    dropped: tuple[str, ...] = ()
+    is_changed: bool = False
+    notes: tuple[str, ...] = ()
+
+
+class Trial(NamedTuple):
+    """A cell's result. Only a failure keeps its run, for the story and the repro."""
+
+    result: CellResult
+    run: Run | None = None
+
+
+def try_cell(runner: Runner, fault: Fault) -> Trial:
+    try:
+        run = runner.run_cell(fault)
+        if _list_blamed_on_stop(run):
+            run = runner.run_cell(replace(fault, tail_us=fault.tail_us + _LATER_STOP_US))
+        result = judge_run(runner.file, run)
+        if result.state == "fail" and (repeater := _find_repeating_driver(runner.file, run)):
+            result, control = _rule_out_restarted_driver(runner, fault, Trial(result, run), repeater)
+            run = control or run
+        if result.state == "fail" and any(server.is_suite for server in runner.file.servers):
+            result = _rule_out_stopped_suite(runner, fault, result)
+    except (EnvironmentFailed, UsageError) as error:  # the other cells may well run
+        return Trial(CellResult(state="unknown", reason=f"the run failed: {error}"))
+    if result.state != "fail":
+        return Trial(result)
+    return Trial(result, replace(run))  # the copy has none of the cached values, which need not cross to the parent
+
+
+def judge_run(file: ServerFile, run: Run) -> CellResult:
+    violated = list(run.records.violations)
+    if run.strike is None:
+        reason = "the fault never struck, because its request did not come again"
+        if violated:
+            reason += f", but {display_check(violated[0])} failed even so"
+        return CellResult(state="unknown", reason=reason)
+    work = run.records.result.work
+    exited = _list_exited_drivers(file, run)
+    blamed_on_stop = _list_blamed_on_stop(run)
+    if checks := tuple(check for check in violated if check not in blamed_on_stop):
+        return CellResult(state="fail", checks=checks, exited=exited)
+    if blamed_on_stop:
+        reason = (
+            f"{blamed_on_stop[0]} failed, but perhaps only because faultline stopped a driver between two steps; "
+            "let the driver catch its stop signal, and finish its work"
+        )
+    elif run.verdict is not Verdict.PASS and not (run.verdict is Verdict.VIOLATION and violated):
+        # A driver that exits at every error looks broken itself, if the fault has broken the application.
+        reason = (work and work.change) or run.reason
+    elif exited and not file.checks:
+        reason = f"{join_words(exited)} exited with an error, and the file has no check that could judge the result"
+    else:
+        reason = _doubt_recovery(work)
+    notes = run.records.result.notes
+    if reason or work is None:
+        is_changed = work is not None and reason == work.change
+        return CellResult(state="unknown", reason=reason, exited=exited, is_changed=is_changed, notes=notes)
+    return CellResult(state="pass", exited=exited, dropped=work.dropped, notes=notes)
+
+
+def _list_exited_drivers(file: ServerFile, run: Run) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(driver.name for driver, _ in _list_driver_errors(file, run)))
+
+
+def _list_driver_errors(file: ServerFile, run: Run) -> Iterator[tuple[Server, UnexpectedExit]]:
+    drivers = {server.node: server for server in file.servers if server.is_driver and not server.is_suite}
+    for event in run.records.context:
+        if not isinstance(event, UnexpectedExit) or event.process not in drivers:
+            continue
+        driver = drivers[event.process]
+        if event.exit_code and not driver.has_reached_time_limit(event.exit_code):
+            yield driver, event
+
+
+def _list_blamed_on_stop(run: Run) -> list[str]:
+    """Return the failed checks that name only the work which a driver's stop signal has interrupted."""
+    checks = []
+    for check in run.records.violations:
+        suspicion = suspect_stops(run.records, check)
+        if suspicion and suspicion.reach is Reach.ALL:
+            checks.append(check)
+    return checks
+
+
+def _doubt_recovery(work: Work | None) -> str:
+    """An application that has stopped working passes most checks."""
+    if work is None:
+        return "the run ended before the final checks"
+    return work.change or work.doubt
+
+
+def _find_repeating_driver(file: ServerFile, run: Run) -> str:
+    """Name a driver that, once restarted, has sent a write again for which it already had a good response."""
+    for driver, exit in _list_driver_errors(file, run):
+        writes = [each for each in run.requests if each.source == driver.node and each.may_write]
+        answered = (each for each in writes if 0 < each.ended_us <= exit.at_us)
+        confirmed = {each.text for each in answered if not each.loss and not each.is_error}
+        if any(each.sent_us > exit.at_us and each.text in confirmed for each in writes):
+            return driver.name
+    return ""
+
+
+def _rule_out_restarted_driver(runner: Runner, fault: Fault, trial: Trial, driver: str) -> Trial:
+    """A driver that counts its IDs from the start again can fail a check by itself. So try without its restart."""
+    own_checks = {check.name for check in runner.file.checks}
+    if not own_checks.issuperset(trial.result.checks):  # a crash or an outage is no matter of IDs
+        return trial
+    control = runner.run_cell(replace(fault, restarts_drivers=False))
+    result = judge_run(runner.file, control)
+    if checks := tuple(check for check in trial.result.checks if check in result.checks):
+        return Trial(replace(result, checks=checks), control)  # its findings are free of the driver's repetitions
+    reason = (
+        f"{display_check(trial.result.checks[0])} fails only if faultline restarts {driver}, which then repeats its "
+        f"earlier requests; let {driver} continue after an error, or use new IDs after each start"
+    )
+    return Trial(CellResult(state="unknown", reason=reason, exited=trial.result.exited))
+
+
+def _rule_out_stopped_suite(runner: Runner, fault: Fault, result: CellResult) -> CellResult:
+    """A suite that stops halfway can fail a check by itself. So stop it at that point, by a fault without effect."""
+    control = runner.run_cell(replace(fault, verb="pause", for_us=_HARMLESS_PAUSE_US))
+    if control.strike is None:
+        return CellResult(state="unknown", reason="a check failed, but the run that should confirm it missed the point")
+    if checks := tuple(check for check in result.checks if check not in control.records.violations):
+        return replace(result, checks=checks)
+    reason = f"{display_check(result.checks[0])} also fails if the suite is stopped at this point without the fault"
+    return CellResult(state="unknown", reason=reason)

@@ -1,0 +1,152 @@
+"""Names the rows of a table, so that each is short, says what its requests do, and differs from the others.
+
+A row also has a *former* name, which release 0.10.0 gave it, and which stored `--only` patterns still use. That name
+is built from the coarse shapes (see `cluster.user_systems.decoding`), so the rows of one path's operations share it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.user_systems.app_cells.units import Unit
+from cluster.user_systems.decoding.redis_access import find_access, is_keyless_write
+
+_SHAPE_CHARS_MAX: Final = 30  # about what a row has room for at 80 columns
+_SCRIPT_COMMANDS_MAX: Final = 2  # leaves room for the key
+_SQL_KEYWORDS: Final = ("AND", "AS", "BY", "FROM", "IN", "IS", "NOT", "ON", "OR", "WHERE")  # they name nothing
+_WORD: Final = re.compile(r"\b(?!\d+\b)\w\w+")
+_FORMER_WORD: Final = re.compile(r"[^\W\d]\w+")  # it omits the digits with which a script's hash begins
+_OPERATION: Final = re.compile(r" \(([^()]+)\)$")
+_SCRIPT_CALL: Final = re.compile(r"EVAL(?:SHA)?(?:_RO)?")
+_SCRIPT_COMMANDS: Final = re.compile(r"<([\w,]+)>")
+_SQL_PREAMBLES: Final = ("WITH", "BEGIN", "START", "SAVEPOINT")  # the verb comes later
+# allow(prose): parses SQL
+_SQL_WRITE: Final = re.compile(r"(?i)(?<!for )(?<!key )\b(?:insert|update|delete|merge)(?= )")
+
+
+class Name(NamedTuple):
+    """`tag` is the row's operation, or a word that tells it from the rows with the same `label`, or ""."""
+
+    label: str
+    tag: str
+    shapes: tuple[str, ...]
+
+
+def name_rows(routes: Sequence[str], units: Sequence[Unit], requests: Iterable[RequestRecord]) -> list[Name]:
+    """Name the row of each unit. `requests` are all those of the run, among which are the scripts' sources."""
+    scripts = {each.script_hash: each.text for each in requests if each.script_hash}
+    labels = []
+    operations = []
+    for unit in units:
+        main = _choose_main(unit)
+        shape, operation = _split_operation(main)
+        labels.append(_name_unit(unit, _explain(replace(main, shape=shape), scripts, has_operation=bool(operation))))
+        operations.append(operation)
+    words = _choose_words(list(zip(routes, labels, operations, strict=True)), units, _WORD)
+    names = []
+    for unit, label, operation, word in zip(units, labels, operations, words, strict=True):
+        names.append(Name(label, ", ".join(filter(None, (operation, word))), unit.shapes))
+    return names
+
+
+def list_former_names(routes: Sequence[str], units: Sequence[Unit]) -> list[Name]:
+    """Return the former name of each unit's row."""
+    keys = []
+    examples: dict[tuple[str, ...], Unit] = {}
+    for route, unit in zip(routes, units, strict=True):
+        former = Unit(list(map(_restore, unit.requests)))
+        keys.append((route, *dict.fromkeys(each.shape for each in former.requests)))
+        examples.setdefault(keys[-1], former)
+    labels = {key: _name_unit(unit, name_statement(unit.main)) for key, unit in examples.items()}
+    words = _choose_words([(key[0], label) for key, label in labels.items()], list(examples.values()), _FORMER_WORD)
+    tags = dict(zip(examples, words, strict=True))
+    return [Name(labels[key], tags[key], examples[key].shapes) for key in keys]
+
+
+def _restore(request: RequestRecord) -> RequestRecord:
+    access = "read" if is_keyless_write(request.shape) else request.access
+    return replace(request, shape=request.coarse_shape or request.shape, access=access)
+
+
+def name_statement(request: RequestRecord) -> str:
+    """Return the shape, or for a long one only its command and its table or key, as in `INSERT orders`."""
+    if len(request.shape) <= _SHAPE_CHARS_MAX:
+        return request.shape
+    command, *rest = request.shape.split()
+    return " ".join([command, request.subject] if request.subject else [command, *rest[:1]])
+
+
+def _name_unit(unit: Unit, main_name: str) -> str:
+    """Return a name such as `INSERT orders +2; COMMIT`, where 2 counts the other statements."""
+    name = main_name
+    if others := len(unit.shapes) - 1:
+        name += f" +{others}"
+    return f"{name}; {unit.ending}" if unit.ending else name
+
+
+def _choose_main(unit: Unit) -> RequestRecord:
+    """A `PUBLISH` after a write only announces it."""
+    stored = [each for each in unit.statements if each.may_write and not is_keyless_write(each.shape)]
+    return stored[-1] if stored else unit.main
+
+
+def _split_operation(request: RequestRecord) -> tuple[str, str]:
+    found = _OPERATION.search(request.shape) if request.coarse_shape else None
+    if found:
+        return request.shape[: found.start()], found[1]
+    return request.shape, ""
+
+
+def _explain(request: RequestRecord, scripts: Mapping[str, str], *, has_operation: bool) -> str:
+    """Name a statement by what it does, even if its first words do not say that."""
+    command, *rest = request.shape.split()
+    if _SCRIPT_CALL.fullmatch(command) and rest:
+        script, *key = rest
+        calls = "" if has_operation else _summarize_script(scripts.get(script, script))
+        if calls or key or has_operation:  # otherwise there is only the hash
+            return " ".join(filter(None, (command, calls, *key)))
+    if command.upper().rstrip(";") in _SQL_PREAMBLES and request.subject:
+        if write := _SQL_WRITE.search(request.shape):
+            return f"{write[0]} {request.subject}"
+        if request.access != "write":
+            return f"SELECT {request.subject}"
+    return name_statement(request)
+
+
+def _summarize_script(text: str) -> str:
+    """Return `<get,del>`. Of a longer list, keep the first writes."""
+    found = _SCRIPT_COMMANDS.search(text)
+    if not found or found[1] == "script":  # its calls are unknown
+        return ""
+    commands = found[1].split(",")
+    if len(commands) > _SCRIPT_COMMANDS_MAX:
+        writes = [each for each in commands if find_access(each.upper()) != "read"]
+        commands = [*(writes or commands)[:_SCRIPT_COMMANDS_MAX], "…"]
+    return f"<{','.join(commands)}>"
+
+
+def _choose_words(names: Sequence[tuple[str, ...]], units: Sequence[Unit], word_form: re.Pattern[str]) -> list[str]:
+    """Return, for each unit whose name another shares, a word that tells it apart, or else "".
+
+    For two updates of one table, that word is usually a column.
+    """
+    namesakes = defaultdict[tuple[str, ...], list[int]](list)
+    for index, name in enumerate(names):
+        namesakes[name].append(index)
+    words = [word_form.findall(" ".join((unit.main.shape, *unit.shapes))) for unit in units]
+    tags = [""] * len(names)
+    for indexes in namesakes.values():
+        if len(indexes) == 1:
+            continue
+        for number, index in enumerate(indexes, 1):
+            others = {word for other in indexes if other != index for word in words[other]}
+            own = [word for word in words[index] if word not in others]
+            own = [word for word in own if word not in _SQL_KEYWORDS]
+            tags[index] = own[0] if own else f"#{number}"
+    return tags

@@ -1,0 +1,378 @@
+"""`Plan`: the rows and the cells of a table, chosen from the requests of its baseline."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from enum import StrEnum
+from typing import Final
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.server_file.model import Server, ServerFile
+from cluster.text.phrases import format_ordinal
+from cluster.user_systems.app_cells.labels import list_former_names, name_rows, name_statement
+from cluster.user_systems.app_cells.runs import Fault, Run
+from cluster.user_systems.app_cells.units import Unit, list_units
+from cluster.user_systems.application.patterns import Pattern, Write
+from cluster.user_systems.application.points import Point
+
+
+class Column(StrEnum):
+    """The values are the words in a cell's name."""
+
+    REQUEST_LOST = "request lost"
+    RESPONSE_LOST = "response lost"
+    RESPONSE_LATE = "response late"
+    RESET = "reset"
+    CRASH = "crash"
+    PAUSE = "pause"
+
+    @property
+    def heading(self) -> str:
+        return {Column.RESET: "reset inside", Column.CRASH: "crash after"}.get(self, self.value)
+
+
+_VERBS: Final = {
+    Column.REQUEST_LOST: "lose-request",
+    Column.RESPONSE_LOST: "lose-response",
+    Column.RESPONSE_LATE: "delay-response",
+    Column.RESET: "lose-connection",
+    Column.CRASH: "crash",
+    Column.PAUSE: "pause",
+}
+_DOWN_US: Final[Micros] = 500 * MS  # long enough for a few requests to find the program gone
+_TAIL_MIN_US: Final[Micros] = SECOND  # the ending adds two more seconds of work
+# The third occurrence follows a whole round of the application's work, so recovery can be judged, and it is still
+# early, so the run is short.
+_OCCURRENCE_INDEX: Final = 2
+_RESTART_AFTER_US: Final[Micros] = 2 * SECOND  # from the first request, by when a server has data to lose
+_AFTER_RESPONSE_US: Final[Micros] = MS  # by when a simulated caller has read it
+_IDLE_REPLIES_MAX: Final = 3  # a poll has one or two ways to find nothing
+
+
+class Row(msgspec.Struct, frozen=True, kw_only=True):
+    """A kind of unit from the programs of the table `caller`. The restart of a server has no caller and no shapes.
+
+    Attributes:
+        label, tag: See `labels`.
+        count: How often the baseline has sent it.
+        former: The row with its former name, which `--only` accepts too. See `labels`.
+    """
+
+    caller: str
+    target: str
+    label: str
+    tag: str = ""
+    shapes: tuple[str, ...] = ()
+    may_write: bool = False
+    count: int = 0
+    former: Row | None = None
+
+    @property
+    def route(self) -> str:
+        return f"{self.caller} to {self.target}" if self.caller else self.target
+
+    @property
+    def name(self) -> str:
+        return f"{self.label} ({self.tag})" if self.tag else self.label
+
+
+class Cell(msgspec.Struct, frozen=True, kw_only=True):
+    """One fault at one row.
+
+    Attributes:
+        request: The ID of the baseline's request at which it aims, or 0.
+        statement: The number of the statement after which it strikes inside a transaction, from 1. Otherwise 0.
+    """
+
+    row: Row
+    column: Column
+    fault: Fault
+    request: int = 0
+    statement: int = 0
+
+    @property
+    def is_inside(self) -> bool:
+        return bool(self.statement)
+
+    def describe(self) -> str:
+        if not self.row.caller:
+            return f"restart of {self.row.target}"
+        moment = ""
+        if self.column is Column.RESET:
+            moment = f" after its {format_ordinal(self.statement)} statement"  # to `--only`, all numbers are equal
+        elif self.is_inside:
+            moment = " after its first statement"
+        return f"{self.row.route}: {self.row.name}: {self.column}{moment}"
+
+    def is_selected_by(self, pattern: str) -> bool:
+        """Match the cell's name, its row and heading as the table shows them, or its whole shapes."""
+        if self.row.former and msgspec.structs.replace(self, row=self.row.former).is_selected_by(pattern):
+            return True
+        row = self.row
+        heading = self.column.heading
+        texts = [self.describe(), f"{row.route} {row.name} {heading}", " ".join((row.route, *row.shapes, heading))]
+        return any(Pattern(pattern).matches_shapes([text]) for text in texts)
+
+
+class Gap(msgspec.Struct, frozen=True):
+    """Traffic of the baseline at which no fault can be aimed."""
+
+    route: str
+    reason: str
+
+    def is_selected_by(self, pattern: str) -> bool:
+        return Pattern(pattern).matches_shapes([self.route])
+
+
+class Plan(msgspec.Struct, frozen=True, kw_only=True):
+    """`cells` are in the order in which they run. `omitted_count` counts those that `--only` has left out."""
+
+    rows: tuple[Row, ...]
+    cells: tuple[Cell, ...]
+    gaps: tuple[Gap, ...]
+    request_count: int
+    kind_count: int
+    omitted_count: int = 0
+
+
+def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence[str] = ()) -> Plan:
+    """Plan the table. With `only`, keep just the cells and the gaps that match one of those patterns.
+
+    Raise `UsageError` for a pattern that matches nothing. With a typo, the cells of the others could pass.
+    """
+    planner = _Planner(file, baseline, pause_us)
+    all_cells = [*_sort_rows(list(planner.list_request_cells())), *planner.list_restarts()]
+    cells = all_cells
+    gaps = planner.list_gaps()
+    selectable: list[Cell | Gap] = [*cells, *gaps]
+    for pattern in only:
+        if not any(each.is_selected_by(pattern) for each in selectable):
+            example = f"; a pattern is a part of a cell's name, such as {cells[0].describe()!r}" if cells else ""
+            raise UsageError(f"--only: no cell matches {pattern[:60]!r}{example}")
+    if only:
+        cells = [cell for cell in cells if any(map(cell.is_selected_by, only))]
+        gaps = [gap for gap in gaps if any(map(gap.is_selected_by, only))]
+    return Plan(
+        rows=tuple(dict.fromkeys(cell.row for cell in cells)),
+        cells=tuple(sorted(cells, key=_rank)),
+        gaps=tuple(gaps),
+        request_count=sum(map(len, planner.kinds)),
+        kind_count=len(planner.kinds),
+        omitted_count=len(all_cells) - len(cells),
+    )
+
+
+def _sort_rows(cells: list[Cell]) -> list[Cell]:
+    """Keep the rows of each caller together, in the order in which it works through one task."""
+    callers = list(dict.fromkeys(cell.row.caller for cell in cells))
+    requests = {cell.row: cell.request for cell in reversed(cells)}
+    return sorted(cells, key=lambda cell: (callers.index(cell.row.caller), requests[cell.row]))
+
+
+def _rank(cell: Cell) -> tuple[bool, bool, bool, bool]:
+    """Run writes, then restarts, then reads. Most bugs follow a write, and few need a reset inside a transaction."""
+    is_read = bool(cell.row.caller) and not cell.row.may_write
+    takes_long = cell.column in (Column.RESPONSE_LATE, Column.PAUSE)
+    return takes_long, cell.column is Column.RESET, is_read, not cell.row.caller
+
+
+class _Planner:
+    def __init__(self, file: ServerFile, baseline: Run, pause_us: Micros) -> None:
+        self._baseline = baseline
+        # Most timeouts are at most 30 s, like most leases, so one length serves both.
+        self._lengths_us = {Column.RESPONSE_LATE: pause_us, Column.CRASH: _DOWN_US, Column.PAUSE: pause_us}
+        self._servers = {server.node: server for server in file.servers}
+        self._units = list_units(baseline.requests)
+        self._work = [unit for unit in self._units if baseline.began_us <= unit.sent_us < baseline.ended_us]
+        work = baseline.records.result.work
+        self._counted_kinds = work.kinds if work else ()  # unlike the records, they have no rate limit
+        self._tail_us = self._choose_tail_us()
+        kinds = defaultdict[str, list[Unit]](list)
+        for unit in self._work:
+            if self._has_cells(unit.source) and unit.last.point_key and unit.last.sent_us < baseline.ended_us:
+                kinds[unit.last.point_key].append(unit)
+        self.kinds = list(kinds.values())
+
+    def _has_cells(self, node: NodeId) -> bool:
+        return node in self._servers and not self._servers[node].is_suite
+
+    def _name_table(self, node: NodeId) -> str:
+        return self._servers[node].group if node in self._servers else "an unknown process"
+
+    def _name_route(self, unit: Unit) -> str:
+        return f"{self._name_table(unit.source)} to {self._name_table(unit.target)}"
+
+    def _choose_tail_us(self) -> Micros:
+        """Leave even a slow driver the time for two more requests, which show that the application works again."""
+        successes = sum(kind.succeeded for kind in self._counted_kinds if kind.is_from_driver)
+        interval_us = (self._baseline.ended_us - self._baseline.began_us) // max(1, successes)
+        return max(_TAIL_MIN_US, 2 * interval_us)
+
+    # ---- requests ---------------------------------------------------------------------------------------------------
+
+    def list_request_cells(self) -> Iterator[Cell]:
+        examples = [units[0] for units in self.kinds]
+        routes = list(map(self._name_route, examples))
+        names = name_rows(routes, examples, self._baseline.requests)
+        for units, name, former in zip(self.kinds, names, list_former_names(routes, examples), strict=True):
+            example = units[0]
+            row = Row(
+                caller=self._name_table(example.source),
+                target=self._name_table(example.target),
+                label=name.label,
+                tag=name.tag,
+                shapes=example.shapes,
+                may_write=example.may_write,
+                count=len(units),
+            )
+            if former != name:
+                former_row = msgspec.structs.replace(row, label=former.label, tag=former.tag, shapes=former.shapes)
+                row = msgspec.structs.replace(row, former=former_row)
+            yield from self._list_cells(row, units)
+
+    def _list_cells(self, row: Row, units: list[Unit]) -> Iterator[Cell]:
+        busy, idle = self._separate_idle(units)
+        unit = busy[min(_OCCURRENCE_INDEX, (len(busy) - 1) // 2)]
+        steps = unit.list_steps()
+        last = len(steps) - 1
+        is_driver = self._servers[unit.source].is_driver
+        if row.may_write:  # to its caller, a lost read is the same as its lost response
+            yield self._build_cell(row, Column.REQUEST_LOST, unit, last, idle)
+        if unit.is_answered:  # a blocking read may wait for the whole run
+            yield self._build_cell(row, Column.RESPONSE_LOST, unit, last, idle)
+            yield self._build_cell(row, Column.RESPONSE_LATE, unit, last, idle)
+        for index in _choose_resets(unit):
+            yield self._build_cell(row, Column.RESET, unit, index, idle)
+        if is_driver:
+            return
+        if unit.is_answered:
+            yield self._build_cell(row, Column.CRASH, unit, last, idle)
+        yield self._build_cell(row, Column.PAUSE, unit, last, idle)
+        first = unit.find_step(unit.statements[0])
+        if first < last:  # the program then holds its locks, or what it has read grows stale
+            yield self._build_cell(row, Column.PAUSE, unit, first, idle)
+
+    def _separate_idle(self, units: list[Unit]) -> tuple[list[Unit], list[Unit]]:
+        """Return the occurrences that have found work, and the others. If none has found any, all will do."""
+        answered = [unit for unit in units if unit.is_answered] or units
+        found = [unit for unit in answered if not unit.has_found_nothing] or answered
+        idle_replies = self._find_idle_replies(units[0])
+        busy = [unit for unit in found if _digest(unit) != idle_replies] or found
+        busy_digests = set(map(_digest, busy))
+        return busy, [unit for unit in answered if _digest(unit) not in busy_digests]
+
+    def _find_idle_replies(self, example: Unit) -> str:
+        """Return the digest of the replies that such a unit gets once the drivers' work is done, or "".
+
+        An empty poll need not look empty: it can return 0, or a row of NULLs.
+        """
+        kind = (example.source, example.target, example.shapes)
+        same = [unit for unit in self._units if unit.is_answered and (unit.source, unit.target, unit.shapes) == kind]
+        drivers = {node for node, server in self._servers.items() if server.is_driver}
+        driven_us = max((unit.sent_us for unit in self._units if unit.source in drivers), default=None)
+        # A single reply could be that of the last job.
+        final = [_digest(unit) for unit in same[-2:] if driven_us is not None and unit.sent_us > driven_us]
+        return final[0] if len(final) == 2 and final[0] == final[1] else ""
+
+    def _build_cell(self, row: Row, column: Column, unit: Unit, step_index: int, idle: list[Unit]) -> Cell:
+        steps = unit.list_steps()
+        request = steps[step_index][-1]
+        known_steps = step_index if column is Column.REQUEST_LOST else step_index + 1
+        digests = Counter(each.digest_replies(known_steps) for each in idle)
+        del digests[unit.digest_replies(known_steps)]
+        label = row.label
+        statement = 0
+        if step_index < len(steps) - 1:
+            statement = sum(each.id <= request.id for each in unit.statements)
+            label = name_statement(unit.statements[statement - 1])
+        pattern = Pattern(
+            Write.build([label]).label,
+            point=Point(request.point_key, request.occurrence),
+            idle_replies=tuple(digest for digest, _ in digests.most_common(_IDLE_REPLIES_MAX)),
+        )
+        fault = Fault(
+            verb=_VERBS[column],
+            targets=tuple(node for node, server in self._servers.items() if server.group == row.caller),
+            after=pattern.format(),
+            at_us=(request.ended_us if unit.is_answered else request.sent_us) - self._baseline.began_us,
+            for_us=self._lengths_us.get(column, 0),
+            tail_us=self._tail_us,
+        )
+        return Cell(row=row, column=column, fault=fault, request=request.id, statement=statement)
+
+    # ---- restarts and gaps ------------------------------------------------------------------------------------------
+
+    def list_restarts(self) -> Iterator[Cell]:
+        """Restart one server of each table that others call."""
+        called = {kind.target for kind in self._counted_kinds if kind.caller != kind.target}
+        first_servers: dict[str, Server] = {}
+        for server in self._servers.values():
+            if server.group in called and not server.is_driver:
+                first_servers.setdefault(server.group, server)
+        for server in first_servers.values():
+            at_us = self._choose_restart_us(server.node)
+            fault = Fault(verb="crash", targets=(server.node,), at_us=at_us, for_us=_DOWN_US, tail_us=self._tail_us)
+            yield Cell(row=Row(caller="", target=server.name, label="restart"), column=Column.CRASH, fault=fault)
+
+    def _choose_restart_us(self, node: NodeId) -> Micros:
+        """Prefer the moment after the server has confirmed a write, which it may so far have only in memory."""
+        if not self._work:
+            return _RESTART_AFTER_US
+        middle_us = self._work[len(self._work) // 2].sent_us  # a quick suite has ended before the usual time
+        at_us = min(middle_us, self._work[0].sent_us + _RESTART_AFTER_US)
+        writes = (unit for unit in self._work if unit.target == node and unit.may_write and unit.is_answered)
+        times_us = [unit.last.ended_us + _AFTER_RESPONSE_US for unit in writes]
+        # A server that is only written to at the start would be restarted before it has done anything else.
+        near_us = [time_us for time_us in times_us if abs(time_us - at_us) <= _RESTART_AFTER_US // 2]
+        return min(near_us, key=lambda time_us: abs(time_us - at_us), default=at_us) - self._baseline.began_us
+
+    def list_gaps(self) -> list[Gap]:
+        return list(dict.fromkeys([*self._list_unseen_traffic(), *self._list_units_without_row()]))
+
+    def _list_unseen_traffic(self) -> Iterator[Gap]:
+        suites = {server.group for server in self._servers.values() if server.is_suite}
+        sizes = Counter(server.group for server in self._servers.values())
+        recorded = {(self._name_table(each.source), each.shape) for each in self._baseline.requests}
+        for kind in self._counted_kinds:
+            is_to_itself = kind.caller == kind.target and sizes[kind.caller] == 1  # this crosses no network
+            if is_to_itself or kind.caller in suites:
+                continue
+            route = f"{kind.caller} to {kind.target}"
+            is_unrecorded = kind.purpose == "real" and (kind.caller, kind.shape) not in recorded
+            if kind.purpose == "undecoded":
+                yield Gap(route, "the traffic is not PostgreSQL, Redis or HTTP/1, or it uses TLS")
+            elif is_unrecorded and self._baseline.records.lacks_requests:
+                yield Gap(route, "the baseline sent too many requests to record every kind; slow the driver down")
+
+    def _list_units_without_row(self) -> Iterator[Gap]:
+        covered = {(self._name_route(units[0]), shape) for units in self.kinds for shape in units[0].shapes}
+        for unit in self._work:
+            route = self._name_route(unit)
+            if unit.source not in self._servers:
+                yield Gap(route, "faultline cannot tell which program sends these requests")
+            elif self._has_cells(unit.source) and (route, unit.main.shape) not in covered and unit.main.point_key:
+                yield Gap(route, "a transaction was still open at the end of the baseline; raise --for")
+
+
+def _choose_resets(unit: Unit) -> list[int]:
+    """Return the steps of a transaction after which to reset its connection.
+
+    A client that continues on a new connection keeps only the later writes, and has lost its locks. A check may cover
+    any two of the writes, so each gap between them gets a cell.
+    """
+    writes = [each for each in unit.statements if each.may_write]
+    if not writes:
+        return []
+    indexes: dict[str, int] = {}  # by point key, so that a loop over many rows gets one cell
+    for statement in (unit.statements[0], *writes[:-1]):
+        if statement.point_key != unit.last.point_key:
+            indexes.setdefault(statement.point_key, unit.find_step(statement))
+    return list(indexes.values())
+
+
+def _digest(unit: Unit) -> str:
+    return unit.digest_replies(len(unit.requests))

@@ -1,0 +1,133 @@
+"""Decides whether an application whose checks pass has earned that verdict, and says what the run has not shown."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from cluster.telemetry.applications.work import RequestKind, StruckRequest, Work, select_telling
+from cluster.text.phrases import format_count
+from cluster.user_systems.application.faults import FaultHistory
+from cluster.user_systems.application.kinds import RECURRING_MIN
+from cluster.user_systems.application.patterns import Pattern
+
+SUCCESSES_MIN: Final = 10  # a run with fewer successful requests or operations is vacuous
+# These can damage what earlier requests have stored, so they test something even after the last request.
+_DAMAGING_VERBS: Final = frozenset(("crash", "power", "stop", "wipe", "disk", "action"))
+
+
+class Vacuity(NamedTuple):
+    """Why a run proves nothing, and the next step."""
+
+    reason: str
+    hint: str
+
+
+class Evidence(NamedTuple):
+    """The facts of a finished run.
+
+    Attributes:
+        broken_driver: See `Ending`.
+        has_workload: Whether faultline's own clients have tested the servers too.
+        sees_only_proxies: In real time, a request to any other port is invisible.
+        is_cell: A cell of `faultline app` ends soon after its fault. Its baseline has shown that there is enough work.
+    """
+
+    work: Work
+    faults: FaultHistory
+    broken_driver: str = ""
+    has_checks: bool = True
+    has_drivers: bool = True
+    has_workload: bool = False
+    sees_only_proxies: bool = False
+    is_cell: bool = False
+
+    def find_vacuity(self) -> Vacuity | None:
+        if self.has_checks and (vacuity := self._explain_lack_of_work()):
+            return vacuity
+        if self.broken_driver:
+            return Vacuity(self.broken_driver, "first make the driver succeed without faults")
+        if self._have_faults_come_too_late():
+            reason = "every fault came after the last request, so none could affect the application"
+            hint = 'use `faultline app`, which aims at each request, or repeat the work with on_exit = "restart"'
+            return Vacuity(reason, hint)
+        return None
+
+    def _explain_lack_of_work(self) -> Vacuity | None:
+        kinds = [kind for kind in self.work.kinds if kind.is_from_driver]
+        if self.is_cell or _count_work(kinds) >= SUCCESSES_MIN:
+            return None
+        telling = select_telling(kinds)
+        successes = _count_successes(telling)
+        subject = f"only {format_count(successes, 'request')}" if successes else "no request"
+        if self.has_drivers:
+            subject += " from the drivers"
+        reason = f"{subject} succeeded, and at least {SUCCESSES_MIN} must"
+        if _have_mostly_failed(telling):
+            hint = "first make the requests succeed"
+            if _count_successes(kinds) > successes:
+                hint += "; logins and health checks do not count as work"
+            worst = max(telling, key=lambda kind: kind.failed)
+            return Vacuity(f"{reason}; {_describe_errors(worst)}", hint)
+        if self.sees_only_proxies:
+            reason += "; only those to a {PORT.proxy} port count"
+        hint = "check the addresses that the programs use, and their logs (--log-dir); if they are slow, raise --for"
+        return Vacuity(reason, hint)
+
+    def _have_faults_come_too_late(self) -> bool:
+        """A script may well strike after the work, as a test of durability does. Random faults are meant to meet it."""
+        faults = self.faults
+        if not faults.has_begun or not faults.are_all_random or faults.verbs & _DAMAGING_VERBS:
+            return False
+        return bool(self.work.kinds) and not self.work.has_met_fault and not self.has_workload
+
+    def list_notes(self) -> list[str]:
+        notes = []
+        for struck in () if self.is_cell else self.work.strikes:  # a cell's pattern is not the user's
+            notes += _question_strike(struck)
+        lack = self._explain_lack_of_work()
+        if lack is None:
+            notes += _describe_never_working(self.work.kinds)
+        elif not self.has_checks and not self.has_workload:
+            notes.append(f"the application did hardly any work: {lack.reason}")
+        return notes
+
+
+def _count_work(kinds: Sequence[RequestKind]) -> int:
+    """Logins and health checks succeed even if the application does no work, so they cannot outweigh its errors."""
+    telling = select_telling(kinds)
+    return _count_successes(telling if _have_mostly_failed(telling) else kinds)
+
+
+def _count_successes(kinds: Sequence[RequestKind]) -> int:
+    """A request has done its work even if a fault has lost its response."""
+    return sum(kind.succeeded + kind.unread for kind in kinds)
+
+
+def _have_mostly_failed(kinds: Sequence[RequestKind]) -> bool:
+    return sum(kind.failed - kind.unread for kind in kinds) > _count_successes(kinds)
+
+
+def _describe_errors(kind: RequestKind) -> str:
+    return f"{kind.describe()} failed {format_count(kind.failed, 'time')}: {kind.commonest_error}"
+
+
+def _describe_never_working(kinds: Sequence[RequestKind]) -> list[str]:
+    """The reads of an application can succeed, although every write that its checks are about fails."""
+    broken = [kind for kind in kinds if kind.failed >= RECURRING_MIN and not _count_successes([kind])]
+    worst = max((kind for kind in broken if kind.is_work), key=lambda kind: kind.failed, default=None)
+    return [f"one kind of request never succeeded: {_describe_errors(worst)}"] if worst else []
+
+
+def _question_strike(struck: StruckRequest) -> list[str]:
+    """Point out a fault that has probably missed what the user meant."""
+    notes = []
+    if struck.longer_word:
+        notes.append(f"the pattern `{struck.pattern}` matched inside the word `{struck.longer_word}`")
+    if struck.is_empty_poll:
+        better = Pattern(struck.pattern, needs_data=True).format()
+        notes.append(
+            f"the {struck.verb} struck an empty poll: `{struck.label}` found nothing; "
+            f'to strike one that finds work, write after "{better}"'
+        )
+    return notes

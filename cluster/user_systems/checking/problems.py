@@ -1,0 +1,107 @@
+"""`ProblemLog`: the warnings of a run, and the checks that a reported problem violates."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.check.violation import OK, VIOLATED, CheckStatus
+from cluster.core.types import Micros
+from cluster.lab.supervisor.checkers import Publish
+from cluster.reports.skips import INCOMPLETE_FILE
+from cluster.telemetry.display.check_names import NO_CRASHES
+from cluster.telemetry.event_types.reported_state import StateViolated
+from cluster.telemetry.event_types.traffic import WarningGroup
+from cluster.telemetry.events import (
+    NodeWarning,
+)
+from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
+from cluster.user_systems.protocol.control import Problem, ProblemKind
+
+PROTOCOL: Final = "protocol"  # violated if a message node or an adapter breaks the protocol, or a node crashes
+RECOVERY: Final = "recovery"  # violated if an application or simulated servers never work again after the faults
+ELECTION_SAFETY: Final = "election safety"  # violated if two leaders are observed in one term
+STRICT: Final = "strict"  # only with `--strict`; violated by any warning
+
+_CHECK_BY_PROBLEM_KIND = {
+    ProblemKind.VIOLATION: PROTOCOL,
+    ProblemKind.TWO_LEADERS: ELECTION_SAFETY,
+    ProblemKind.CRASH: NO_CRASHES,
+    ProblemKind.DEAD: RECOVERY,
+}
+_WARNINGS_MAX = 200  # of different kinds
+
+
+class ProblemLog:
+    """Publishes each problem as a warning. It calls `on_violation` with the time whenever `violations` has changed.
+
+    Attributes:
+        violations: The first problem of each violated check, and the number of its problems.
+        warnings: The problems, grouped by node and by code or else text.
+        first_unsupported, first_bypass: The text of the first problem of that kind, or "".
+    """
+
+    def __init__(
+        self,
+        publish: Publish,
+        read_time_us: Callable[[], Micros],
+        on_violation: Callable[[Micros], None],
+        *,
+        is_strict: bool,
+    ) -> None:
+        self._publish = publish
+        self._read_time_us = read_time_us
+        self._on_violation = on_violation
+        self._is_strict = is_strict
+        self._violated_by_state: set[str] = set()
+        self.violations: dict[str, tuple[Problem, int]] = {}
+        self.warnings: dict[tuple[str, str], WarningGroup] = {}
+        self.first_unsupported = ""
+        self.first_bypass = ""
+
+    def report(self, problem: Problem, *, is_final: bool) -> None:
+        """Log a problem. One from the final checks (`is_final`) is kept even if the log is full."""
+        self._warn(problem, is_final=is_final)
+        if problem.kind is ProblemKind.UNSUPPORTED:
+            self.first_unsupported = self.first_unsupported or problem.text
+        elif problem.kind is ProblemKind.BYPASS:
+            self.first_bypass = self.first_bypass or problem.text
+        elif problem.kind is ProblemKind.WARNING and self._is_strict:
+            self.fail_check(STRICT, problem)
+        elif check := _CHECK_BY_PROBLEM_KIND.get(problem.kind):
+            self.fail_check(check, problem)
+
+    def _warn(self, problem: Problem, *, is_final: bool) -> None:
+        text = problem.text.removeprefix(f"{problem.node}: ")
+        now = self._read_time_us()
+        key = (problem.node, problem.code or text)
+        if key in self.warnings or len(self.warnings) < _WARNINGS_MAX or is_final:
+            code = INCOMPLETE_FILE if problem.kind is ProblemKind.INCOMPLETE_FILE else ""
+            earlier = self.warnings.get(key) or WarningGroup(now, problem.node, text[:LINE_CHARS_MAX], 0, code)
+            self.warnings[key] = replace(earlier, count=earlier.count + 1 + problem.suppressed)
+        if problem.suppressed:
+            text += f" (and {problem.suppressed} similar)"
+        self._publish(NodeWarning(problem.node, now, text))
+
+    def fail_check(self, check: str, problem: Problem) -> None:
+        if check in self._violated_by_state:  # the messages show it once more
+            return
+        first, count = self.violations.get(check, (problem, 0))
+        self.violations[check] = (first, count + 1 + problem.suppressed)
+        self._on_violation(self._read_time_us())
+
+    def record_state_violation(self, event: StateViolated) -> None:
+        problem = Problem(event.node, ProblemKind.VIOLATION, event.evidence)
+        self.violations.setdefault(event.check_name, (problem, 1))
+        self._violated_by_state.add(event.check_name)
+        self._on_violation(event.at_us)
+
+    def build_status(self, check: str, checked_count: int) -> CheckStatus:
+        if check not in self.violations:
+            return CheckStatus(OK, checked_count, "")
+        first, count = self.violations[check]
+        detail = replace(first.detail, nodes=(first.node,) if first.node else ())
+        more = f" (and {count - 1} more)" if count > 1 else ""
+        return CheckStatus(VIOLATED, checked_count, first.text + more, detail)

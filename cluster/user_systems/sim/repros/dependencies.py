@@ -1,0 +1,200 @@
+"""Records what a run of servers depends on, and compares it with a replay's.
+
+Only a change to a *program* file or a parameter can count as a fix. Any file that may differ merely because the machine
+does, such as a library, an interpreter or a shell tool, is a *system* file. A change from one shipped version of a
+file to another is no fix either, even in a copy.
+
+A repro stores no secret. Another password is no fix, but another token can be, as with `idempotency_key`. So a
+parameter with a token also has a checksum.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import shutil
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import cache, partial
+from itertools import pairwise
+from pathlib import Path
+
+import msgspec
+
+import cluster
+from cluster.server_file.host import build_search_path
+from cluster.server_file.model import ServerFile
+from cluster.server_file.passwords import MASK, mask_passwords
+from cluster.server_file.placeholders import expand_constants
+from cluster.user_systems.sim.runtimes.native.build import describe_machine
+from cluster.user_systems.sim.runtimes.native.settings import is_program_code
+from cluster.user_systems.targets import Servers
+
+# An interpreter, a wrapper or a part of Python's standard library, wherever it is installed
+_INTERPRETER_FILE = re.compile(
+    r"/(python[\d.]*|ruby[\d.]*|perl|java|node|dotnet|(ba|da|z)?sh|env|nice|timeout|stdbuf|pyvenv\.cfg)$"
+    r"|/lib/python[\d.]+/(?!(site|dist)-packages/)"
+)
+_SHARED_LIBRARY = re.compile(r"\.so[\d.]*$")
+_BYTECODE = re.compile(r"__pycache__/([^/.]+)\.[^/]*pyc$")
+# The server files and their programs in 0.7.0, whose repros do not record what was shipped.
+_FIRST_SHIPPED = (
+    "bee70035175d713b2a8863c9abcb0e1f",  # consul.toml
+    "81de1985c8c078fa03a67c38d454a0d8",  # etcd-drill.toml
+    "5f062bc110fb5858cafe6b68fedc4713",  # etcd.toml
+    "e78f8f9a63df8fc5c07be1dd4dc78fd9",  # patroni-drill.toml
+    "f9ad45215fe4564e6dd5f4d48c5736f2",  # patroni.toml
+    "fd9dc9f3ac1f76c986c769d974026af9",  # postgres-drill.toml
+    "3a1e99e863b460973f343ab2949332e8",  # postgres.toml
+    "bb86bfc124d6dcbac8886a84925a1d3b",  # postgres_adapter.py
+    "70a89cf585e926c67c55a35ed85fcaa3",  # redis-cluster.toml
+    "b8337153a098f7cd03053ef5b36baa84",  # redis-drill.toml
+    "8cf5542ec8d92d15a69ed56288e29449",  # redis.toml
+    "6889466a88c549c3e39851261d4dc520",  # serf.toml
+    "7391a0268fb37a6a97800730f532a886",  # socket-raft.toml
+    "7bf939bde5bd73f36f4e423fb357d0a1",  # socket_raft.py
+    "764fbe8fdb0abc1763da8b3815d240b0",  # socket_raft_adapter.py
+)
+
+_CHECKSUM_BYTES = 2  # enough to notice a change, and too few to single out a token
+
+# The hashes of the files with each base name. Without directories, they can be compared between machines.
+Hashes = dict[str, list[str]]
+
+
+class Dependencies(msgspec.Struct, frozen=True):
+    """`machine` has the other facts that can change a run, by the name that messages use."""
+
+    params: dict[str, str]
+    programs: Hashes
+    system: Hashes
+    machine: dict[str, str]
+    shipped: tuple[str, ...] = ()  # the hashes of faultline's examples at that time
+    checksums: dict[str, str] = {}  # of the `params` in which a token is masked
+
+
+def _hash_file(path: str) -> str:
+    status = os.stat(path)
+    return _hash_version(path, (status.st_ino, status.st_size, status.st_ctime_ns))
+
+
+@cache
+def _hash_version(path: str, _version: object) -> str:
+    with open(path, "rb") as file:
+        return hashlib.file_digest(file, partial(hashlib.blake2b, digest_size=16)).hexdigest()
+
+
+def _hash_examples() -> tuple[str, ...]:
+    paths = sorted((Path(cluster.__file__).parent / "examples").iterdir())
+    return tuple(_hash_file(str(path)) for path in paths if path.suffix in (".toml", ".py"))
+
+
+def are_shipped(stored: Dependencies | None, hashes: Iterable[str]) -> bool:
+    """Return whether these versions of a file all came with faultline, either now or when `stored` was recorded."""
+    return set(hashes) <= {*_FIRST_SHIPPED, *_hash_examples(), *(stored.shipped if stored else ())}
+
+
+def list_params(file: ServerFile) -> dict[str, str]:
+    """Return the value of every parameter, with its secrets masked."""
+    return _mask_params(file, Servers(file).list_secrets())
+
+
+def _mask_params(file: ServerFile, secrets: tuple[str, ...]) -> dict[str, str]:
+    params = (name for name in file.constants if name.startswith("param."))
+    values = {name.removeprefix("param."): _to_stored_text(file.constants[name], secrets) for name in params}
+    return {name: MASK if value and name.lower().endswith("password") else value for name, value in values.items()}
+
+
+def _list_checksums(file: ServerFile) -> dict[str, str]:
+    masked = list_params(file)
+    values = _mask_params(file, Servers(file).list_other_secrets()).items()
+    return {name: _compute_checksum(value) for name, value in values if value != masked[name] and MASK not in value}
+
+
+def _compute_checksum(value: str) -> str:
+    return hashlib.blake2b(value.encode(errors="replace"), digest_size=_CHECKSUM_BYTES).hexdigest()
+
+
+def has_param(file: ServerFile, name: str, value: str, stored: Dependencies | None) -> bool:
+    """Return whether a parameter of the file has the `value` that a repro stores, as far as that can be told."""
+    with_tokens = _mask_params(file, Servers(file).list_other_secrets())[name]
+    if stored and name in stored.checksums:
+        return _compute_checksum(with_tokens) == stored.checksums[name]
+    return value in (list_params(file)[name], with_tokens)  # an older repro has its tokens
+
+
+def _to_stored_text(text: str, secrets: tuple[str, ...]) -> str:
+    return mask_passwords(text, secrets).encode(errors="replace").decode()
+
+
+def collect_dependencies(file: ServerFile, imports: Iterable[str]) -> Dependencies:
+    """Describe a run of `file` on this machine, in which the programs read the files `imports`."""
+    from cluster.user_systems.sim.servers.sandbox import resolve_folder  # other programs start faster without it
+
+    secrets = Servers(file).list_secrets()
+    places = {f"{{{name}}}": file.constants[name] for name in ("dir", "python") if name in file.constants}
+    for server in file.servers:  # Redis, for one, sends this path to its peers
+        executable = expand_constants(server.command[0], file.constants)
+        path = shutil.which(executable, path=build_search_path(server, file.constants))
+        places[f"the path of {server.group}'s executable"] = resolve_folder(path) if path else ""
+    machine = describe_machine() | {name: _to_stored_text(path, secrets) for name, path in places.items()}
+    found = Dependencies(list_params(file), {}, {}, machine, _hash_examples(), _list_checksums(file))
+    named = _find_named_files(file)
+    folder = os.path.realpath(os.path.dirname(file.path))
+    # Python reads bytecode in place of its source, and bytecode contains the source's modification time.
+    paths = {os.path.realpath(_BYTECODE.sub(r"\1.py", path)) for path in imports}
+    for path in sorted(filter(os.path.isfile, paths)):  # a device such as /dev/urandom has no end
+        is_code = is_program_code(path) and not _SHARED_LIBRARY.search(path)
+        is_program = path in named or path.startswith(f"{folder}/") or is_code
+        hashes = found.programs if is_program and not _INTERPRETER_FILE.search(path) else found.system
+        with suppress(OSError):
+            digest = _hash_file(path)
+            hashes.setdefault(_to_stored_text(os.path.basename(named.get(path, path)), secrets), []).append(digest)
+    return found
+
+
+def _find_named_files(file: ServerFile) -> dict[str, str]:
+    """Return the words of the servers' commands, by the real path of the executable or file that each may name."""
+    named: dict[str, str] = {}
+    for server in file.servers:
+        words = [expand_constants(word, file.constants) for word in server.command]
+        cwd = expand_constants(server.cwd, file.constants)
+        named |= {os.path.realpath(os.path.join(cwd, part)): part for word in words for part in re.split("[=:]", word)}
+        started_by_shell = [word for previous, word in pairwise(" ".join(words).split()) if previous == "exec"]
+        for word in (words[0], *started_by_shell):
+            named[os.path.realpath(shutil.which(word, path=build_search_path(server, file.constants)) or word)] = word
+    return named
+
+
+def list_program_changes(stored: Dependencies, current: Dependencies) -> list[str]:
+    params = [f"--param {name}" for name in current.params if _has_param_changed(stored, current, name)]
+    updated = _list_updated_files(stored, current)
+    return params + [name for name in _list_changed_files(stored.programs, current.programs) if name not in updated]
+
+
+def _has_param_changed(stored: Dependencies, current: Dependencies, name: str) -> bool:
+    runs = (stored, current)
+    if name not in stored.params or any(MASK in run.params[name] and name not in run.checksums for run in runs):
+        return False
+    if not any(name in run.checksums for run in runs):
+        return stored.params[name] != current.params[name]
+    before, after = (run.checksums.get(name) or _compute_checksum(run.params[name]) for run in runs)
+    return before != after
+
+
+def _list_updated_files(stored: Dependencies, current: Dependencies) -> list[str]:
+    changed = _list_changed_files(stored.programs, current.programs)
+    return [name for name in changed if are_shipped(stored, stored.programs[name] + current.programs[name])]
+
+
+def list_system_changes(stored: Dependencies, current: Dependencies) -> list[str]:
+    facts = [name for name, value in current.machine.items() if stored.machine.get(name, value) != value]
+    updated = [f"the shipped {name}" for name in _list_updated_files(stored, current)]
+    return updated + facts + _list_changed_files(stored.system, current.system)
+
+
+def _list_changed_files(stored: Hashes, current: Hashes) -> list[str]:
+    # A file that only one run reads proves nothing, because the schedule decides what is loaded.
+    versions = ((name, set(stored.get(name, ())), set(digests)) for name, digests in current.items())
+    return [name for name, before, after in versions if before - after and after - before]

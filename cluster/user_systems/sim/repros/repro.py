@@ -1,0 +1,395 @@
+"""Writes and reads the repro file of a user's program: a setup, what it found, and a recording of the run.
+
+Invariants:
+- Nothing in a repro is ever executed. The user names the program for every replay.
+- A field that an older format lacks has a default that leaves the older run unchanged.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shlex
+import zlib
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.check.states.raft import NO_CASE_GAPS
+from cluster.core.errors import UsageError
+from cluster.core.types import FRAME_BYTES_MAX
+from cluster.failure_story.diagnosis import Diagnosis
+from cluster.net.wire import encode_event_frames, encode_history_frames
+from cluster.server_file.model import Server, ServerFile
+from cluster.server_file.passwords import MASK, list_spellings, mask_passwords
+from cluster.server_file.tokens import find_tokens
+from cluster.sim.repros.repro_format import RECORDING_BYTES_MAX, is_program_repro
+from cluster.telemetry.display.check_names import display_check
+from cluster.telemetry.event_types.traffic import (
+    BODY_CHARS_MAX,
+    STDERR_CHARS_MAX,
+    MessagesLogged,
+    RequestsLogged,
+    StderrLogged,
+)
+from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.redaction import Redactor
+from cluster.text.documents import DocumentError, decode_json
+from cluster.text.plaintext import decode_text
+from cluster.user_systems.server_spec import load_servers
+from cluster.user_systems.sim.disk.machine import list_first
+from cluster.user_systems.sim.plan import SweepPlan, check_plan, narrow_plan
+from cluster.user_systems.sim.repros.dependencies import (
+    Dependencies,
+    are_shipped,
+    collect_dependencies,
+    has_param,
+    list_params,
+    list_program_changes,
+    list_system_changes,
+)
+from cluster.user_systems.sim.repros.state_trimming import trim_states
+from cluster.user_systems.sim.run.launcher import Launcher
+from cluster.user_systems.sim.run.outcome import Finding, ProgramOutcome
+from cluster.user_systems.sim.run.signature import Signature
+from cluster.user_systems.sim.runtimes.base import Runtime
+from cluster.user_systems.sim.servers.files import SERVER_SEEDS, outline_servers
+from cluster.user_systems.sim.servers.variants import apply_params
+from cluster.user_systems.sim.setup import ProgramSetup, check_setup
+from cluster.user_systems.targets import kind_of
+
+_FORMAT = "faultline repro 9"
+_NEWEST_FORMAT = "faultline repro 14"
+_ITEMS_PER_FRAME = 64
+
+
+class ProgramIdentity(msgspec.Struct, frozen=True):
+    """Describes the program of a run. `hash` covers only the program's main file.
+
+    `options` has the `--watch`, `--invariant` and `--param` arguments. Like `command`, they are never run.
+    """
+
+    command: str
+    hash: str
+    runtime: str
+    runtime_version: str
+    shim_version: int
+    options: tuple[str, ...] = ()
+
+    @property
+    def runtime_choice(self) -> str:
+        """The value of `--runtime` for a replay."""
+        return "native" if self.runtime == "native" else "auto"
+
+
+class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
+    """The contents of a repro file.
+
+    Attributes:
+        imports: The result of `hash_imports`, or None in an older format.
+        dependencies: For servers, this replaces `imports`.
+        signatures: Those of the failure, and of the other checks that it fails. Older formats have none.
+        plan, seeds: The options, and the first and last seed, of the sweep that found the failure.
+        recording: The frames of the run's recording, compressed.
+    """
+
+    format: str = _FORMAT
+    program: ProgramIdentity
+    imports: dict[str, str] | None = None
+    dependencies: Dependencies | None = None
+    finding: Finding
+    signatures: tuple[Signature, ...] = ()
+    diagnosis: Diagnosis | None = None
+    trace_hash: str
+    plan: SweepPlan
+    seeds: tuple[int, int]
+    setup: ProgramSetup
+    recording: bytes = b""
+
+
+class Program(msgspec.Struct, frozen=True):
+    """A program that is ready to be simulated, and what a repro records about it."""
+
+    launcher: Launcher
+    identity: ProgramIdentity
+
+    def encode_repro(self, repro: ProgramRepro, outcome: ProgramOutcome, items: Sequence[Event | HistoryLine]) -> bytes:
+        """Add the run's dependencies and its recorded `items` to a repro, and encode it without secrets."""
+        redact = Redactor(self.launcher.kind.list_secrets(), masks_commands=True).redact
+        if repro.plan.exploration:
+            # A fix is tested with the failure's settings: first with its seed, and then with as many as led up to it.
+            seed = repro.setup.seed
+            count = max(SERVER_SEEDS, seed - repro.seeds[0] + 1)
+            repro = replace(repro, plan=narrow_plan(repro.plan, seed), seeds=(seed, seed + count - 1))
+        repro = replace(self._add_dependencies(repro, outcome), recording=encode_recording(redact(items)))
+        return encode_program_repro(redact(repro))
+
+    def _add_dependencies(self, repro: ProgramRepro, outcome: ProgramOutcome) -> ProgramRepro:
+        return replace(repro, imports=hash_imports(self.launcher.runtime, outcome), dependencies=None)
+
+    def find_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        """Return how the program of a replay differs from the stored one, or "" if no change is known."""
+        stored, current = repro.program, self.identity
+        runtime = self.launcher.runtime
+        is_rebuilt = runtime.is_built and runtime.name == stored.runtime and runtime.version != stored.runtime_version
+        if current.hash != stored.hash and not is_rebuilt:
+            return "the program has changed"
+        with suppress(ValueError):  # an edited command may not parse
+            arguments = runtime.list_arguments(shlex.split(stored.command))
+            if arguments != runtime.list_arguments(shlex.split(current.command)):
+                return "the program's arguments have changed"
+        before, after = repro.imports or {}, hash_imports(runtime, outcome)
+        # A file that only one run imports proves nothing, because the schedule decides which lazy imports happen. It
+        # counts only if it takes the place of another file with the same name.
+        missing = {os.path.basename(name) for name, digest in before.items() if digest not in after.values()}
+        for name, digest in after.items():
+            is_replacement = os.path.basename(name) in missing and digest not in before.values()
+            if before.get(name, digest) != digest or is_replacement:
+                return f"the imported file {name} has changed"
+        return ""
+
+    def find_system_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        """Like `find_change`, for the host's files. A repro of message nodes does not record them."""
+        return ""
+
+
+class ServerProgram(Program, frozen=True):
+    file: ServerFile
+
+    def _collect_dependencies(self, outcome: ProgramOutcome) -> Dependencies:
+        return collect_dependencies(apply_params(self.launcher, outcome.setup).servers or self.file, outcome.imports)
+
+    def _add_dependencies(self, repro: ProgramRepro, outcome: ProgramOutcome) -> ProgramRepro:
+        return replace(repro, imports={}, dependencies=self._collect_dependencies(outcome))
+
+    def find_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        is_updated = self._is_file_updated(repro)
+        names = ["the server file"] if self.identity.hash != repro.program.hash and not is_updated else []
+        if stored := repro.dependencies:
+            current = self._collect_dependencies(outcome)
+            if is_updated:  # our new parameters and defaults are no fix, but a value that the user gives can be
+                before = list_params(load_servers(self.file.path, "none", None)) | stored.params
+                given = {word.partition("=")[0] for word in self.identity.options}
+                stored = replace(stored, params={name: value for name, value in before.items() if name in given})
+            names += list_program_changes(stored, current)
+        return _describe_changes(names)
+
+    def _is_file_updated(self, repro: ProgramRepro) -> bool:
+        hashes = {self.identity.hash, repro.program.hash}
+        return len(hashes) == 2 and are_shipped(repro.dependencies, hashes)
+
+    def find_system_change(self, repro: ProgramRepro, outcome: ProgramOutcome) -> str:
+        if not repro.dependencies:
+            return ""
+        current = self._collect_dependencies(outcome)
+        names = ["the shipped server file"] if self._is_file_updated(repro) else []
+        return _describe_changes(names + list_system_changes(repro.dependencies, current))
+
+
+def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
+    content = Path(runtime.program).read_bytes() if runtime.program else b""
+    command = shlex.join(argv).encode(errors="replace").decode()
+    return ProgramIdentity(command, _hash(content), runtime.name, runtime.version, runtime.shim_version)
+
+
+def _hash(content: bytes) -> str:
+    return hashlib.blake2b(content, digest_size=16).hexdigest()
+
+
+def hash_imports(runtime: Runtime, outcome: ProgramOutcome) -> dict[str, str]:
+    """Return the hash of each file that a run imported, by its path from the main file's directory."""
+    folder = os.path.dirname(os.path.realpath(runtime.program)) if runtime.program else runtime.cwd
+    hashes = {}
+    for path in filter(os.path.isfile, outcome.imports):  # a device such as /dev/urandom has no end
+        name = os.path.relpath(os.path.realpath(path), folder).encode(errors="replace").decode()
+        with suppress(OSError):  # generated code can have any file name
+            hashes[name] = _hash(Path(path).read_bytes())
+    return hashes
+
+
+def check_servers(repro: ProgramRepro, program: Program) -> None:
+    """Raise `UsageError` unless a replay has the repro's servers, if any, and a value for each of its `--param`s."""
+    file = apply_params(program.launcher, repro.setup).servers
+    outline = repro.setup.options.servers
+    if file is None and outline is None:
+        return
+    if file is None or outline is None:
+        noun = kind_of(outline).noun
+        raise UsageError(f"this repro needs the {noun} {repro.program.command}, not {program.identity.command}")
+    if len(file.servers) != len(outline.servers) or not all(map(_can_replay, outline_servers(file), outline.servers)):
+        raise UsageError(
+            f"{file.path} does not match the repro, which needs the servers {', '.join(outline.names)} "
+            f"with the ports, clients, role probes and actions that they had in {outline.path}"
+        )
+    if repro.finding.check in {each.name for each in outline.checks} - {each.name for each in file.checks}:
+        raise UsageError(f"{file.path} lacks [check.{repro.finding.check}], which is the check that this repro failed")
+    given = {word.partition("=")[0] for word in program.identity.options}
+    omitted = list_params(file).keys() - given
+    for word in repro.program.options:
+        name, _, value = word.partition("=")
+        if name in omitted and not has_param(file, name, value, repro.dependencies):
+            options = shlex.join(_mask_options(repro, program))
+            unmask = f" with the real value for {MASK}" if MASK in options else ""
+            raise UsageError(
+                f"the failure was found with {options}, which a repro never applies by itself; "
+                f"add that to this command{unmask}, or give {name} another value to test a fix"
+            )
+
+
+def _mask_options(repro: ProgramRepro, program: Program) -> tuple[str, ...]:
+    tokens = list_stored_tokens(repro, program)
+    return tuple(mask_passwords(word, tokens) for word in repro.program.options)
+
+
+def list_stored_tokens(repro: ProgramRepro, program: Program) -> tuple[str, ...]:
+    """Return the tokens that an older repro can contain. A report that quotes it must mask them."""
+    if repro.setup.masks_tokens or repro.dependencies is None:
+        return ()
+    return list_spellings([*find_tokens(repro.dependencies.params.items()), *program.launcher.kind.list_tokens()])
+
+
+def _can_replay(server: Server, stored: Server) -> bool:
+    actions = {name: action for name, action in server.actions.items() if name in stored.actions}  # others never run
+    return replace(server, actions=actions) == stored
+
+
+def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> None:
+    """Raise `UsageError` if a replay could not run the check that the repro failed, or has a broken option."""
+    options = _mask_options(repro, program)
+    check = repro.finding.check
+    # In a shrunk run, an expression of the sweep may have nothing to read.
+    if outcome.unusable_code and options != program.identity.options:
+        raise UsageError(outcome.unusable_code)
+    is_omitted = options and options != program.identity.options and repro.finding.is_of_state
+    caseless = (name for name, gap in outcome.state_gaps.items() if gap in NO_CASE_GAPS)  # as after a fix
+    checks = (*outcome.state_checks, *caseless, *program.launcher.state_options.invariant_names)
+    if is_omitted and check not in checks and not outcome.find(repro.finding.kind):
+        raise UsageError(
+            f"the failure ({display_check(check)}) was found with these options, which a repro never runs by itself; "
+            f"read them, and add them to this command: {shlex.join(options)}"
+        )
+
+
+def _describe_changes(names: Sequence[str]) -> str:
+    return f"{list_first(names)} {'has' if len(names) == 1 else 'have'} changed" if names else ""
+
+
+def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOutcome) -> str:
+    """Return why `outcome`, a replay with `program`, differs from the stored run. Return "" if it does not."""
+    stored, current = repro.program, program.identity
+    if outcome.trace_hash == repro.trace_hash:
+        return ""
+    changes = [program.find_change(repro, outcome)]
+    if current.runtime != stored.runtime:
+        changes.append(f"the runtime has changed from {stored.runtime} to {current.runtime}")
+    elif current.runtime_version != stored.runtime_version:
+        changes.append(
+            f"the runtime has changed from {stored.runtime} {stored.runtime_version} to {current.runtime_version}"
+        )
+    if current.shim_version != stored.shim_version:
+        changes.append("the simulator has changed")
+    changes.append(program.find_system_change(repro, outcome))
+    unrecorded = "an imported file, " if repro.imports is None else ""
+    return ", and ".join(filter(None, changes)) or f"{unrecorded}the environment or the repro's setup has changed"
+
+
+def encode_recording(items: Sequence[Event | HistoryLine]) -> bytes:
+    """Return the compressed frames of a run.
+
+    If it is too large, truncate the long bodies, and then omit the oldest states, stderr, messages and history.
+    """
+    if not items:
+        return b""
+    items = [_truncate_lines(item) if isinstance(item, StderrLogged) else item for item in items]
+    batches = (item.records for item in items if isinstance(item, MessagesLogged))
+    sizes = [sum(len(record.body.encode()) for record in records) for records in batches]
+    if sum(sizes) > RECORDING_BYTES_MAX // 2 or max(sizes, default=0) > FRAME_BYTES_MAX // 2:
+        items = [_truncate_bodies(item) if isinstance(item, MessagesLogged) else item for item in items]
+    if len(frames := _encode_frames(items)) <= RECORDING_BYTES_MAX:
+        return zlib.compress(frames)
+    if isinstance(items[0], LabOpened) and items[0].servers:  # packets say less than logs, states and the history
+        items = list(_omit_oldest_packets(items, len(frames) - RECORDING_BYTES_MAX))
+    items = trim_states(items, RECORDING_BYTES_MAX // 2)
+    for stderr_share, share in ((1, 1), (1 / 4, 1), (1 / 16, 1), (1 / 16, 1 / 4), (0, 1 / 16), (0, 0)):
+        kept = [
+            _omit(item)
+            if index < len(items) * (1 - (stderr_share if isinstance(item, StderrLogged) else share))
+            else item
+            for index, item in enumerate(items)
+        ]
+        frames = _encode_frames([item for item in kept if item is not None])
+        if len(frames) <= RECORDING_BYTES_MAX:
+            return zlib.compress(frames)
+    return b""
+
+
+def _truncate_lines(event: StderrLogged) -> StderrLogged:
+    return replace(event, lines=tuple(replace(each, text=each.text[:STDERR_CHARS_MAX]) for each in event.lines))
+
+
+def _omit_oldest_packets(items: Sequence[Event | HistoryLine], excess_bytes: int) -> Iterator[Event | HistoryLine]:
+    for item in items:
+        if excess_bytes > 0 and isinstance(item, MessagesLogged):
+            count = MessagesLogged(item.at_us, (), item.skipped + len(item.records))
+            excess_bytes -= len(_encode_frames([item])) - len(_encode_frames([count]))
+            yield count
+        else:
+            yield item
+
+
+def _truncate_bodies(event: MessagesLogged) -> MessagesLogged:
+    return replace(event, records=tuple(replace(each, body=each.body[:BODY_CHARS_MAX]) for each in event.records))
+
+
+def _omit(item: Event | HistoryLine) -> Event | None:
+    """Replace the bulk of an event by a count, from which a reader learns that the recording has a gap."""
+    match item:
+        case StderrLogged():
+            return StderrLogged(item.at_us, (), len(item.lines))
+        case MessagesLogged():
+            return MessagesLogged(item.at_us, (), item.skipped + len(item.records))
+        case RequestsLogged():
+            return RequestsLogged(item.at_us, (), item.skipped + len(item.records), item.undecoded, item.pushed)
+    return None if isinstance(item, HistoryLine) else item
+
+
+def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
+    frames = []
+    for start in range(0, len(items), _ITEMS_PER_FRAME):
+        batch = items[start : start + _ITEMS_PER_FRAME]
+        if events := tuple(item for item in batch if not isinstance(item, HistoryLine)):
+            frames += encode_event_frames(events)
+        if lines := tuple(item for item in batch if isinstance(item, HistoryLine)):
+            frames += encode_history_frames(lines)
+    return b"".join(frames)
+
+
+def encode_program_repro(repro: ProgramRepro) -> bytes:
+    """Encode a repro in the current format, even if it was read from an older one."""
+    needs_newest = repro.setup.options.servers or repro.setup.numbers_repetitions or repro.setup.is_explored
+    repro = replace(repro, format=_NEWEST_FORMAT if needs_newest else _FORMAT)
+    return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
+
+
+def decode_program_repro(data: bytes, name: str) -> ProgramRepro | None:
+    """Decode a repro, or return None if it is one of the built-in cluster. Raise `UsageError` if it is invalid."""
+    if not is_program_repro(data, name):
+        return None
+    try:
+        repro = decode_json(decode_text(data), ProgramRepro)
+    except DocumentError as error:
+        raise UsageError(f"{error.location(name)}: not a faultline repro file: {error.reason}") from error
+    try:
+        check_setup(repro.setup)
+        check_plan(repro.plan)
+        if repro.plan.options.servers != repro.setup.options.servers:
+            raise UsageError("the plan and the setup have different servers")
+        if not 0 <= repro.seeds[0] <= repro.seeds[1]:
+            raise UsageError("the range of seeds is invalid")
+    except UsageError as error:
+        raise UsageError(f"{name}: {error}") from error
+    return repro

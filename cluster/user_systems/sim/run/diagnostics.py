@@ -1,0 +1,52 @@
+"""What a run tells the user about its nodes: a failed start, an unsaved term, and untested durability."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Sequence
+from typing import Final
+
+from cluster.check.invariants.monotonic_term import MonotonicTerm
+from cluster.core.types import Micros
+from cluster.processes.state_dir import state_home
+from cluster.telemetry.event_types.reported_state import StateViolated
+from cluster.text.output_files import write_atomically
+from cluster.user_systems.sim.disk.machine import Machine, list_first
+from cluster.user_systems.sim.runtimes.base import Runtime
+
+FSYNC_NOTE: Final = "fsync"  # the key of a note that does not apply to a sweep in which another seed lost power
+
+
+def save_log(node: str, lines: Sequence[str]) -> str:
+    """Save the stderr of a node that failed to start, and return an error suffix with the path, if any."""
+    if not lines or (home := state_home()) is None:
+        return ""
+    path = home / "sim" / f"{node}.log"
+    try:
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        write_atomically(path, "\n".join([*lines, ""]).encode())
+    except OSError as error:
+        return f" (cannot write {path}: {error.strerror})"
+    return f" (see {path})"
+
+
+def explain_lost_term(violation: StateViolated, exited_us: Micros) -> str:
+    """Return a hint if a node's term decreased in a restart, or "". Its previous process ended at `exited_us`."""
+    if violation.check_name != MonotonicTerm.name or violation.facts[0].at_us > exited_us:
+        return ""
+    return (
+        f"{violation.node} did not save its term durably, or did not load it. That hides other bugs; "
+        "to search without crashes, use --faults partition,latency,pause"
+    )
+
+
+def list_disk_notes(runtime: Runtime, machines: Iterable[Machine], verbs: Container[str]) -> dict[str, str]:
+    """Return what the injected faults, which have these verbs, did not test. The keys identify the notes."""
+    if "crash" not in verbs and "power" not in verbs:
+        return {}
+    if runtime.untested_fsync_note:
+        return {runtime.name: runtime.untested_fsync_note}
+    if "power" not in verbs:
+        return {FSYNC_NOTE: "a crash keeps all written data, so fsync was not tested; add power to --faults"}
+    paths = sorted({path for each in machines if each.disk for path in each.disk.pinned_paths})
+    reason = runtime.pinning_reasons
+    return {"pinned": f"power loss left these files intact ({reason}): {list_first(paths)}"} if paths else {}

@@ -1,0 +1,327 @@
+"""Derives the verdict of a sweep of a user's program, and builds its report."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.commands import display_command
+from cluster.core.types import SECOND
+from cluster.failure_story.diagnosis import Diagnosis, summarize_experiments
+from cluster.reports.base_report import Report
+from cluster.reports.skips import RunWarning
+from cluster.scripts.results import list_line_notes
+from cluster.scripts.verdict import derive_verdict
+from cluster.telemetry.display.server_names import substitute_names
+from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
+from cluster.text.phrases import format_count
+from cluster.user_systems.sim.disk.machine import list_first
+from cluster.user_systems.sim.plan import SweepPlan
+from cluster.user_systems.sim.repros.repro import ProgramIdentity
+from cluster.user_systems.sim.run.diagnostics import FSYNC_NOTE
+from cluster.user_systems.sim.run.outcome import Extension, Finding, ProgramOutcome
+from cluster.user_systems.sim.run.reach import Situation
+from cluster.user_systems.sim.search.coverage import Coverage, measure_coverage
+from cluster.user_systems.sim.search.stories import build_group_story
+from cluster.user_systems.sim.search.totals import FailureGroup, ProgramTotals, SeedsWith
+from cluster.user_systems.targets import kind_of
+
+_BROKEN_ATTEMPTS = 10  # faults interrupt up to half of the attempts, but hardly so many in a row
+_INCONCLUSIVE = {Verdict.VACUOUS: "proved nothing", Verdict.UNKNOWN: "could not be checked"}
+
+
+class Replay(msgspec.Struct, frozen=True):
+    """How the replay of a repro compares with the stored run."""
+
+    file: str
+    stored: Finding
+    difference: str  # "" if it is the same run
+    is_reproduced: bool
+    is_swept: bool  # whether the report is that of a sweep that followed the replay
+    change: str  # see `Program.find_change`
+
+    def document(self) -> dict[str, object]:
+        return {
+            "file": self.file,
+            "same": not self.difference,
+            "difference": self.difference,
+            "reproduced": self.is_reproduced,
+            "swept": self.is_swept,
+            "stored": {"monitor": self.stored.check, "code": self.stored.code, "evidence": self.stored.evidence},
+        }
+
+
+class ProgramReport(Report, kw_only=True):
+    """The report of a sweep or a replay. The CLI adds `page` and `strict_command`."""
+
+    program: ProgramIdentity
+    plan: SweepPlan
+    totals: ProgramTotals
+    coverage: Coverage | None = None
+    replay: Replay | None = None
+    page: str = ""
+    strict_command: str = ""
+
+    @property
+    def failures(self) -> list[FailureGroup]:
+        return self.totals.violations + self.totals.unknowns
+
+    def count_known(self) -> dict[str, int]:
+        """Return in how many seeds each known failure was seen, by the path of its repro."""
+        return {path: self.totals.known_counts[path] for path in self.totals.known.values()}
+
+    def name_servers(self, text: str) -> str:
+        return substitute_names(kind_of(self.plan.options.servers).names, text)
+
+    def document(self) -> dict[str, object]:
+        """Return the JSON report. Its fields mean the same as those of the built-in sweep with the same name."""
+        plan, totals = self.plan, self.totals
+        servers = [{"node": node, "name": server} for node, server in kind_of(plan.options.servers).names.items()]
+        return {
+            "verdict": self.verdict.kind.sweep_word,
+            **self.verdict.document(),
+            "interrupted": totals.interrupted,
+            "program": msgspec.to_builtins(self.program),
+            "workload": plan.options.workload,
+            "nodes": len(plan.nodes),
+            **({"servers": servers, "leader_changed_seeds": totals.leader_changes} if servers else {}),
+            **({"length": _describe_length(totals)} if servers else {}),
+            "seeds": totals.seed_count,
+            "seed_verdicts": {verdict.value: seeds.count for verdict, seeds in totals.verdicts.items()},
+            "steps": totals.steps,
+            "messages": totals.messages,
+            "dropped": totals.dropped,
+            "operations": totals.operations,
+            "succeeded": totals.succeeded,
+            **(totals.work.document() if totals.work else {}),
+            "faults": dict(totals.faults),
+            **({"coverage": msgspec.to_builtins(self.coverage)} if self.coverage else {}),
+            "outages": msgspec.to_builtins(list(totals.worst_outages)),
+            "outage_seed": totals.outage_seed,
+            "state_checks": list(totals.state_checks),
+            "unchecked": self.unchecked,
+            "virtual_s": round(totals.virtual_us / SECOND, 3),
+            "wall_s": round(totals.wall_s, 3),
+            "violating_seeds": totals.violating_seeds,
+            "violations": [_describe_group(group) for group in totals.violations],
+            **({"known": self.count_known()} if totals.known else {}),
+            "unknowns": [_describe_group(group) for group in totals.unknowns],
+            "divergence": msgspec.to_builtins(totals.divergence),
+            **super().document(),
+            "trace_hash": totals.trace_hash,
+            "page": self.page,
+            **({"strict_command": self.strict_command} if self.strict_command else {}),
+            **({"replay": self.replay.document()} if self.replay else {}),
+        }
+
+
+def build_program_report(
+    program: ProgramIdentity, plan: SweepPlan, totals: ProgramTotals, seeds_planned: int
+) -> ProgramReport:
+    verdict = _derive_sweep_verdict(plan, totals)
+    warnings = _list_warnings(plan, totals, verdict)
+    failure = f"{verdict.reason}; " if verdict.kind is Verdict.VIOLATION else ""
+    verdict = totals.apply_interrupt(verdict, 0 if plan.exploration else seeds_planned)
+    if verdict.code is ExitCode.INTERRUPTED:
+        verdict = replace(verdict, reason=f"{failure}{verdict.reason}, while {totals.activity}")
+    tests_power = totals.faults["power"] or "power" in plan.fault_kinds
+    notes = [_describe_remark(seeds) for code, seeds in totals.notes.items() if code != FSYNC_NOTE or not tests_power]
+    if verdict.code is ExitCode.PASS and not any(each.code == "leader_unchanged" for each in warnings):
+        notes += _list_failover_notes(plan, totals)
+    if verdict.code is ExitCode.PASS and plan.options.servers and "power" in plan.fault_kinds and not plan.exploration:
+        notes += _list_tear_notes(totals)
+    notes += [
+        f"{format_count(each.count, 'random action')} failed: {each.text} (seed {each.first_seed})"
+        for name, each in totals.action_failures.items()
+        if name in plan.fault_kinds and not plan.exploration  # its coverage counts them
+    ]
+    if totals.presumed_failures:
+        failures = format_count(totals.presumed_failures, "failure")
+        notes.append(f"counted {failures} with an earlier one of the same check, without testing their needs")
+    # Shrinking removes random faults, which changes the IDs of the others.
+    failure_notes = [note for group in totals.groups.values() for note in group.notes]
+    return ProgramReport(
+        verdict=verdict,
+        unchecked=totals.state_gaps,
+        script=totals.script_results,
+        notes=list(dict.fromkeys(list_line_notes(totals.script_results) + failure_notes + notes)),
+        warnings=warnings,
+        program=program,
+        plan=plan,
+        totals=totals,
+        coverage=measure_coverage(plan, totals),
+    )
+
+
+def _describe_length(totals: ProgramTotals) -> dict[str, object]:
+    extended = {reason.value: count for reason, count in totals.extensions.items()}
+    return {"min_us": totals.shortest_us, "max_us": totals.longest_us, "extended_seeds": extended}
+
+
+def _list_tear_notes(totals: ProgramTotals) -> list[str]:
+    if totals.situations[Situation.TORN_WRITE]:
+        return []
+    if count := totals.situations[Situation.TEARABLE_WRITE]:
+        return [f"torn writes were not tested: {format_count(count, 'write')} could tear, but none did; run more seeds"]
+    return ["torn writes were not tested: none could tear, as no write crossed a 4 KiB block or overwrote two sectors"]
+
+
+def _list_failover_notes(plan: SweepPlan, totals: ProgramTotals) -> list[str]:
+    kind = kind_of(plan.options.servers)
+    if len(kind.servers) < 2 or not plan.fault_kinds or totals.leader_changes or totals.failovers:
+        return []
+    if kind.is_application and not kind.can_find_leader:
+        return []
+    if plan.exploration and kind.can_find_leader:  # its coverage says so, and its seeds may have had only one server
+        return []
+    if totals.leader_changes is None:
+        return ["no failover was observed; if the servers have a leader, give each a `role` probe or state lines"]
+    return [f"no seed changed the leader; {_advise_on_failover(plan, totals)}"]
+
+
+def _advise_on_failover(plan: SweepPlan, totals: ProgramTotals) -> str:
+    if totals.extensions[Extension.NO_SERVICE] == totals.seed_count:
+        return "the service never started, so read the servers' logs (--log-dir)"
+    if not totals.has_struck_leader:
+        return "no partition, pause or crash was aimed at it, so failover was not tested"
+    if totals.extensions[Extension.NO_FAILOVER]:
+        return "if the servers should fail over, read their logs (--log-dir), or try --for 3m"
+    return f"to test failover, use {'longer faults and ' if plan.script else ''}a longer --for"
+
+
+def _derive_sweep_verdict(plan: SweepPlan, totals: ProgramTotals) -> RunVerdict:
+    if divergence := totals.divergence:
+        cause = "the program is not deterministic:"
+        if divergence.changed:
+            cause = f"{list_first(divergence.changed)} changed during the sweep, and"
+        return RunVerdict(Verdict.UNKNOWN, f"{cause} two runs of seed {divergence.seed} differ")
+    is_vacuous = False
+    reason = ""
+    if Verdict.UNKNOWN in totals.verdicts:
+        reason = _describe_seeds(totals, Verdict.UNKNOWN)
+    elif not totals.seed_count:
+        reason = "no seed finished"
+    elif totals.is_mostly_vacuous:  # harsh conditions make some seeds vacuous even for a correct program
+        is_vacuous = True
+        reason = _describe_seeds(totals, Verdict.VACUOUS)
+    elif plan.exploration and plan.fault_kinds and not totals.faults.total():
+        is_vacuous = True
+        reason = "no fault was injected, and no action succeeded"
+    elif plan.exploration and _are_actions_broken(plan, totals):
+        is_vacuous = True
+        reason = f"no action succeeded: {next(iter(totals.action_failures.values())).text}"
+    checks = [group.finding.check for group in totals.violations]
+    verdict = derive_verdict(
+        totals.script_results, violated=bool(checks), inconclusive_reason=reason, is_vacuous=is_vacuous
+    )
+    if verdict.kind is not Verdict.VIOLATION:
+        return verdict
+    reason = totals.describe_violations(checks)
+    if checks and totals.faults.total() and all(group.fails_without_faults for group in totals.violations):
+        reason += ", even without faults"
+    return replace(verdict, reason=reason)
+
+
+def _are_actions_broken(plan: SweepPlan, totals: ProgramTotals) -> bool:
+    has_succeeded = any(totals.faults[name] for name in kind_of(plan.options.servers).actions)
+    return not has_succeeded and sum(each.count for each in totals.action_failures.values()) >= _BROKEN_ATTEMPTS
+
+
+def _describe_seeds(totals: ProgramTotals, verdict: Verdict) -> str:
+    seeds = totals.verdicts[verdict]
+    share = f"{seeds.count:,} of {format_count(totals.seed_count, 'seed')}"
+    return f"{share} {_INCONCLUSIVE[verdict]}; seed {seeds.first_seed}: {seeds.text}"
+
+
+def _describe_remark(seeds: SeedsWith) -> str:
+    others = f", and {seeds.count - 1:,} more" if seeds.count > 1 else ""
+    return f"{seeds.text} (seed {seeds.first_seed}{others})"
+
+
+def _describe_group(group: FailureGroup) -> dict[str, object]:
+    outcome, finding = group.smallest, group.finding
+    setup = outcome.setup
+    story = build_group_story(group)
+    causes = msgspec.to_builtins(list(group.causes))
+    for cause, command in zip(causes, group.cause_commands, strict=False):  # the Python API has no commands
+        cause["command"] = command
+    return {
+        "seed": setup.seed,
+        "monitor": finding.check,
+        "code": finding.code,
+        "evidence": finding.evidence,
+        **_describe_application_check(group),
+        "story": story and story.document(),
+        "witness": list(finding.witness),
+        **({"hint": outcome.hint} if outcome.hint else {}),
+        "is_of_state": finding.is_of_state,
+        "operations": len(outcome.started),
+        "messages": outcome.messages,
+        "faults": format_faults(outcome),
+        "crash_details": list(outcome.crash_details),
+        "conditions": {
+            "latency_us": setup.options.latency_us,
+            "latency_distribution": setup.options.latency_distribution,
+            "thread_stalls": setup.stalls_threads,
+            "duration_us": outcome.ended_us,
+            **({"began_us": outcome.began_us} if setup.options.servers else {}),
+            **({"workload": setup.options.workload, "params": setup.params} if setup.is_explored else {}),
+        },
+        **({"needs": list(group.signature.needs)} if group.is_classified else {}),
+        "count": group.count,
+        "seeds": group.seeds,
+        "minimized": group.is_minimized,
+        "shrink_budget_spent": group.is_budget_spent,
+        "repro": group.repro,
+        "page": group.page,
+        "repro_outdated": group.is_repro_outdated,
+        "causes": causes,
+        "experiments": group.diagnosis and _describe_experiments(group.diagnosis),
+    }
+
+
+def _describe_application_check(group: FailureGroup) -> dict[str, object]:
+    if group.finding.output is None:
+        return {}
+    diagnosis = group.diagnosis or Diagnosis(group.finding.check)
+    return {
+        "output": group.finding.output.document(),
+        "fails_without_faults": group.fails_without_faults,
+        "driver_stop_suspected": diagnosis.blames_stop,
+        "continued": diagnosis.late and diagnosis.late.document(),
+    }
+
+
+def _describe_experiments(diagnosis: Diagnosis) -> dict[str, object]:
+    return {
+        "runs": diagnosis.runs,
+        "runs_max": diagnosis.runs_max,
+        "untested": diagnosis.untested,
+        "text": summarize_experiments(diagnosis),
+    }
+
+
+def format_faults(outcome: ProgramOutcome) -> list[str]:
+    return [f"at {line.at_us / SECOND:.10g} {display_command(line.command.canonical())}" for line in outcome.injected]
+
+
+def _list_warnings(plan: SweepPlan, totals: ProgramTotals, verdict: RunVerdict) -> list[RunWarning]:
+    warnings = [RunWarning("node_warning", _describe_remark(seeds)) for seeds in totals.warnings.values()]
+    for inconclusive in _INCONCLUSIVE:
+        text = _describe_seeds(totals, inconclusive) if inconclusive in totals.verdicts else ""
+        if text and text != verdict.reason:
+            warnings.append(RunWarning(f"{inconclusive}_seeds", text))
+    missing = [kind for kind in plan.fault_kinds if not totals.faults[kind]]
+    if plan.exploration:  # its coverage names the missing kinds
+        warnings += [
+            RunWarning("node_warning", f"the action {name} never succeeded: {each.text} (seed {each.first_seed})")
+            for name, each in totals.action_failures.items()
+            if not totals.faults[name] and not totals.violations
+        ]
+    elif missing and verdict.code is ExitCode.PASS:
+        warnings.append(RunWarning("fault_not_injected", f"no fault of these kinds was injected: {', '.join(missing)}"))
+    is_probed = kind_of(plan.options.servers).can_find_leader
+    if is_probed and totals.has_struck_leader and not totals.leader_changes and verdict.code is not ExitCode.VIOLATION:
+        advice = _advise_on_failover(plan, totals)
+        warnings.append(RunWarning("leader_unchanged", f"no seed changed the leader; {advice}"))
+    return warnings

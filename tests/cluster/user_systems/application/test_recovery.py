@@ -1,0 +1,370 @@
+"""When an application is dead after its faults, and how long a run waits to find out."""
+
+import itertools
+
+import pytest
+
+from cluster.core.types import SECOND
+from tests.cluster.user_systems.application.stage import STANDBY, USER, WORKER, Stage
+from tests.cluster.user_systems.decoding.conversations import READY, STARTUP, pg, pg_error, resp
+
+pytestmark = pytest.mark.exhaustive
+
+ORDER = "POST /orders"
+
+
+def work_until_fault(request=ORDER, after_s=0, **fault):
+    stage = Stage()
+    stage.http(request, 200, count=12, after_s=after_s)
+    stage.fault(**fault)
+    return stage
+
+
+def test_application_that_works_again_is_not_kept_waiting():
+    stage = work_until_fault()
+    assert stage.end(lambda: stage.http(ORDER, 200)) == ""
+    assert (round(stage.since_fault_s), stage.ending.notes, stage.ending.doubt) == (2, [], "")
+
+
+@pytest.mark.parametrize(
+    ("fail", "error"),
+    [
+        (lambda stage: stage.http(ORDER, 500), "500 X"),
+        (lambda stage: stage.http(ORDER, None, after_s=10), "no response"),
+        (lambda stage: stage.talk(b"POST /orders HTTP/1.1\r\n\r\n", b""), "no response"),
+        (lambda stage: stage.talk(b"POST /orders HTTP/1.1\r\n\r\n").fail(stage.now_us), "no response"),
+        (lambda stage: stage.connect().fail_to_connect(stage.now_us), "no connection"),
+    ],
+)
+def test_kind_that_fails_throughout_the_wait_is_dead(fail, error):
+    stage = work_until_fault()
+    text = stage.end(lambda: fail(stage))
+    assert text.startswith("`POST /orders` from user to api only failed in the 9")
+    assert text.endswith(error)
+
+
+def test_refused_logins_count_against_the_query_that_they_prevent():
+    stage = Stage()
+    stage.talk(STARTUP, READY, pg("Q", "DELETE FROM t"), pg("C", "DELETE 1") + READY)
+    stage.fault()
+    text = stage.end(lambda: stage.talk(STARTUP, pg_error("too many clients", "FATAL")))
+    assert text.startswith("`DELETE FROM t`")
+    assert text.endswith("FATAL: too many clients")
+
+
+def test_working_reads_and_health_checks_do_not_hide_dead_writes():
+    stage = work_until_fault()
+
+    def drive():
+        stage.http("GET /health", 200)
+        stage.http("GET /orders", 200)
+        stage.http(ORDER, 200, source=WORKER)
+        stage.http(ORDER, 500)
+
+    assert stage.end(drive).startswith("`POST /orders` from user")
+
+
+def test_success_between_two_faults_is_no_recovery():
+    stage = work_until_fault()
+    stage.http(ORDER, 200)
+    stage.fault()
+    assert stage.end(lambda: stage.http(ORDER, 500))
+
+
+@pytest.mark.parametrize(("fault_s", "recovery_s", "is_dead"), [(1, 89, False), (1, 100, True), (40, 100, False)])
+def test_wait_grows_with_the_longest_fault(fault_s, recovery_s, is_dead):
+    stage = work_until_fault(for_s=fault_s)
+    assert bool(stage.end(lambda: stage.http(ORDER, 200 if stage.since_fault_s > recovery_s else 503))) == is_dead
+
+
+@pytest.mark.parametrize("times_s", [[1, 3, 7, 15, 31, 63, 127], list(range(1, 200, 5))])
+def test_wait_outlasts_a_callers_backoff(times_s):
+    stage = work_until_fault()
+    due_s = list(times_s)
+
+    def drive():
+        if stage.since_fault_s >= due_s[0]:
+            del due_s[0]
+            stage.http(ORDER, 500)
+
+    assert stage.end(drive)
+
+
+@pytest.mark.parametrize(("recovery_s", "is_dead"), [(500, False), (700, True)])
+def test_wait_is_as_long_as_a_checks_within(recovery_s, is_dead):
+    stage = Stage(recovery_min_us=600 * SECOND)
+    stage.http(ORDER, 200, count=12)
+    stage.fault()
+    assert bool(stage.end(lambda: stage.http(ORDER, 200 if stage.since_fault_s > recovery_s else 503))) == is_dead
+
+
+@pytest.mark.parametrize(
+    ("grants", "is_holder_working", "is_dead"),
+    [
+        pytest.param(1, True, False, id="standby"),
+        pytest.param(1, False, True, id="idle holder"),
+        pytest.param(2, True, True, id="ordinary request that hangs"),
+    ],
+)
+def test_timeouts_on_a_lock_are_no_failures_while_its_holder_works(grants, is_holder_working, is_dead):
+    stage = Stage()
+    stage.http("POST /lock", 200, count=grants, source=WORKER)
+    stage.http("POST /jobs", 200, count=12, source=WORKER)
+    stage.fault()
+
+    def drive():
+        stage.http(ORDER, 200)
+        stage.http("POST /jobs", 200, count=is_holder_working, source=WORKER)
+        stage.http("POST /lock", None, after_s=2, source=WORKER)
+
+    assert stage.end(drive).startswith("`POST /lock` from worker") == is_dead
+
+
+def test_former_holder_may_wait_for_a_lock_that_another_table_has_taken():
+    stage = Stage()
+    stage.http("POST /lock", 200, source=WORKER)
+    stage.fault()
+    stage.http("POST /lock", 200, source=STANDBY)
+
+    def drive():
+        stage.http("POST /jobs", 200, source=STANDBY)
+        stage.http("POST /lock", None, after_s=2, source=WORKER)
+
+    assert stage.end(drive) == ""
+
+
+def test_lock_may_pass_through_all_requests_that_have_waited_during_the_fault():
+    stage = Stage()
+    waiters = [stage.talk(b"POST /lock HTTP/1.1\r\n\r\n", source=WORKER) for _ in range(2)]
+    stage.fault()
+    for waiter in waiters:
+        waiter.read_received(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", stage.now_us)
+
+    def drive():
+        stage.http("POST /jobs", 200, source=WORKER)
+        stage.http("POST /lock", None, after_s=2, source=WORKER)
+
+    assert stage.end(drive) == ""
+
+
+def test_standby_does_not_qualify_a_pass_without_faults():
+    stage = Stage()
+    stage.http("POST /lock", 200)
+    for _ in range(12):
+        stage.http("POST /lock", None, after_s=2)
+        stage.http(ORDER, 200)
+    assert (stage.end(), stage.ending.notes, stage.ending.doubt) == ("", [], "")
+
+
+def test_refusal_is_an_answer_but_qualifies_the_pass():
+    stage = work_until_fault()
+    assert stage.end(lambda: stage.http(ORDER, 409)) == ""
+    assert stage.ending.doubt == "`POST /orders` did not succeed again after the faults"
+
+
+def test_caller_that_gives_up_proves_nothing():
+    stage = work_until_fault()
+    stage.http(ORDER, 500, count=5)
+    assert stage.end() == ""
+    assert stage.since_fault_s < 10
+    assert stage.ending.notes[0].endswith("(500 X); to test recovery, user must keep trying for 91 s")
+
+
+@pytest.mark.parametrize(("tried_s", "is_dead"), [(50, False), (100, True)])
+def test_long_run_is_judged_by_how_long_the_caller_tried(tried_s, is_dead):
+    stage = work_until_fault()
+    stage.http(ORDER, 500, count=tried_s, after_s=1)
+    stage.sleep(600)
+    assert bool(stage.end()) == is_dead
+
+
+def test_kind_that_is_no_longer_sent_gets_a_note():
+    stage = work_until_fault()
+    assert (stage.end(), stage.ending.doubt) == ("", "")
+    assert "no longer sent" in stage.ending.notes[0]
+
+
+def test_request_without_a_timeout_may_be_a_long_poll():
+    stage = work_until_fault()
+    stage.talk(b"POST /orders HTTP/1.1\r\n\r\n")
+    assert stage.end() == ""
+    assert "give the caller a timeout" in stage.ending.notes[0]
+    assert stage.ending.doubt
+
+
+def test_blocking_read_neither_fails_nor_delays_the_run():
+    stage = Stage()
+    for _ in range(12):
+        stage.talk(resp("BLPOP", "jobs", "0"), resp("jobs", "1"))
+    stage.fault()
+    stage.talk(resp("BLPOP", "jobs", "0"))
+    assert (stage.end(), stage.ending.notes, round(stage.since_fault_s)) == ("", [], 2)
+
+
+@pytest.mark.parametrize(
+    ("usual_s", "has_producer", "is_dead"), [(0, False, True), (1, False, False), (0, True, False)]
+)
+def test_timeouts_of_a_get_are_failures_unless_it_looks_like_a_long_poll(usual_s, has_producer, is_dead):
+    stage = Stage()
+    stage.http(ORDER, 200, count=12 if has_producer else 0)
+    stage.http("GET /events", 200, count=12, after_s=usual_s)
+    stage.fault()
+    assert bool(stage.end(lambda: stage.http("GET /events", None, after_s=5))) == is_dead
+
+
+@pytest.mark.parametrize("sign", ["held", "other requests"])
+def test_long_poll_that_began_with_a_backlog_only_gets_a_note(sign):
+    stage = Stage()
+    stage.http("GET /events", 200, count=3)
+    if sign == "held":
+        stage.talk(b"GET /events HTTP/1.1\r\n\r\n")
+        stage.sleep(1)
+    stage.fault()
+
+    def drive():
+        stage.http(ORDER, 200, count=sign == "other requests")
+        stage.http("GET /events", None, after_s=5)
+
+    assert stage.end(drive) == ""
+    assert stage.ending.notes[0].endswith("unless that is a long poll, it hangs")
+
+
+@pytest.mark.parametrize(("before", "status"), [(12, 500), (400, 500), (12, 200), (400, 200)])
+def test_names_in_a_path_do_not_hide_an_outage(before, status):
+    stage = Stage()
+    requests = ("GET /users/" + "".join(name) for name in itertools.product("ghijklmnop", repeat=4))
+    for request in itertools.islice(requests, before):
+        stage.http(request, 200)
+    stage.fault()
+
+    def drive():
+        for request in itertools.islice(requests, 3):
+            stage.http(request, status)
+
+    assert stage.end(drive).startswith("`GET …` from user to api") == (status == 500)
+    assert stage.ending.notes == []
+
+
+@pytest.mark.parametrize(("broken_s", "is_doubted"), [(3, False), (20, True)])
+def test_lasting_failures_between_successes_qualify_the_pass(broken_s, is_doubted):
+    stage = work_until_fault()
+    for _ in range(20):
+        stage.http(ORDER, 200, after_s=1)
+        stage.http(ORDER, 500 if stage.since_fault_s < broken_s else 200)
+    assert (stage.end(), bool(stage.ending.doubt), bool(stage.ending.notes)) == ("", is_doubted, is_doubted)
+
+
+def test_former_leader_may_fail_what_another_server_handles():
+    stage = work_until_fault()
+
+    def drive():
+        stage.http(ORDER, 503)
+        stage.http(ORDER, 200, target=STANDBY)
+
+    assert stage.end(drive) == ""
+
+
+def test_failed_connection_before_a_successful_one_is_no_failure():
+    stage = work_until_fault()
+
+    def drive():
+        stage.connect().fail_to_connect(stage.now_us)
+        stage.http("GET /health", 200)
+
+    assert stage.end(drive) == ""
+    assert stage.since_fault_s < 10
+
+
+def test_kind_that_failed_before_any_fault_is_not_blamed_on_one():
+    stage = Stage()
+    stage.http(ORDER, 200, count=12)
+    stage.http(ORDER, 503, count=3)
+    stage.fault()
+    assert stage.end(lambda: stage.http(ORDER, 503)) == ""
+
+
+@pytest.mark.parametrize("history", ["no fault", "broke before the fault", "recovered briefly", "same shape elsewhere"])
+def test_work_that_ends_in_failures_qualifies_the_pass(history):
+    stage = Stage()
+    stage.http(ORDER, 200, count=12)
+    early_count = 3 if history == "broke before the fault" else 0
+    stage.http(ORDER, 500, count=early_count)
+    if history != "no fault":
+        stage.fault()
+    if history == "recovered briefly":
+        stage.http(ORDER, 200)
+    if history == "same shape elsewhere":
+        stage.http(ORDER, 200, target=STANDBY)
+    stage.http(ORDER, 500, count=5 - early_count)
+    assert stage.end() == ""
+    assert stage.ending.notes == [
+        "`POST /orders` from user to api worked at first, but its last 5 requests failed (500 X)"
+    ]
+    assert stage.ending.doubt == "the last `POST /orders` requests to api all failed"
+
+
+@pytest.mark.parametrize(
+    ("fail", "is_doubted"),
+    [
+        (lambda stage: stage.connect().fail_to_connect(stage.now_us), True),
+        (lambda stage: stage.http(ORDER, None, after_s=1), True),
+        (lambda stage: stage.http(ORDER, 409), False),
+        (lambda stage: stage.http("GET /events", None, after_s=1), False),
+        (lambda stage: (stage.http(ORDER, 200), stage.http(ORDER, 500, count=4)), False),
+    ],
+)
+def test_only_unbroken_failures_qualify_a_pass_without_faults(fail, is_doubted):
+    stage = Stage()
+    stage.http("GET /events", 200)
+    stage.http(ORDER, 200, count=12)
+    for _ in range(5):
+        fail(stage)
+    assert (stage.end(), bool(stage.ending.doubt), bool(stage.ending.notes)) == ("", is_doubted, is_doubted)
+
+
+def test_failures_during_a_fault_do_not_qualify_the_pass_after_a_failover():
+    stage = Stage()
+    stage.http(ORDER, 200, count=12)
+    readers = [stage.talk(b"POST /orders HTTP/1.1\r\n\r\n") for _ in range(5)]
+    stage.fault()
+    for reader in readers:
+        reader.fail(stage.now_us)
+    assert stage.end(lambda: stage.http(ORDER, 200, target=STANDBY)) == ""
+    assert (stage.ending.notes, stage.ending.doubt) == ([], "")
+
+
+@pytest.mark.parametrize(
+    ("verb", "down", "excuse"),
+    [
+        ("action", (), "an action"),
+        ("wipe", (), "a wipe"),
+        ("disk", (), "a disk fault"),
+        ("crash", (WORKER,), "the exit of worker"),
+    ],
+)
+def test_lasting_damage_excuses_an_outage(verb, down, excuse):
+    stage = work_until_fault(verb=verb)
+    stage.down.update(down)
+    assert stage.end(lambda: stage.http(ORDER, 500)) == ""
+    assert stage.ending.notes[0].endswith(f"may stay down after {excuse}")
+
+
+@pytest.mark.parametrize(("target", "is_dead"), [(USER, False), (STANDBY, True)])
+def test_finished_driver_excuses_an_outage_only_if_it_is_called(target, is_dead):
+    stage = Stage(driver_ports=("client",))
+    stage.http("POST /hook", 200, count=12, source=WORKER, target=target)
+    stage.exit(0)
+    stage.down.add(USER)
+    stage.fault()
+    assert bool(stage.end(lambda: stage.connect(WORKER, target).fail_to_connect(stage.now_us))) == is_dead
+
+
+def test_waiting_does_not_turn_a_workers_restarts_into_failures():
+    stage = work_until_fault()
+    actions = set()
+
+    def drive():
+        stage.http(ORDER, 200 if stage.since_fault_s > 30 else 503)
+        actions.add(stage.exit(1, WORKER))
+
+    assert (stage.end(drive), actions) == ("", {"restart"})

@@ -1,0 +1,49 @@
+"""A connection can end, be struck or stop making sense at any byte."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from cluster.user_systems.application.kinds import Route
+from cluster.user_systems.application.work import WorkTally
+from tests.cluster.user_systems.application.stage import Stage
+from tests.cluster.user_systems.decoding.conversations import CLIENT, CONVERSATIONS, decode, post
+
+
+def test_fault_can_strike_the_last_response_that_can_be_decoded():
+    stage = Stage()
+    stage.arm("lose-response", "GET")
+    stage.talk(b"GET /socket HTTP/1.1\r\n\r\n", b"HTTP/1.1 101 Switching\r\n\r\n")
+    [kind] = stage.work.kinds
+    assert (kind.struck, kind.succeeded, kind.failed) == (1, 0, 1)
+
+
+@given(st.sampled_from(sorted(CONVERSATIONS)), st.data())
+def test_no_request_is_left_waiting_after_its_connection_has_closed(name, data):
+    stage = Stage()
+    chunks = CONVERSATIONS[name][0]
+    stage.talk(*(chunk for _, chunk in chunks))
+    stage.fault()
+    reader = stage.connect()
+    for side, chunk in chunks[: data.draw(st.integers(1, len(chunks)))]:
+        mishap = data.draw(st.sampled_from(["", "", "", "aim", "garbage", "close", "fail", "stop_sending"]))
+        if mishap == "aim":
+            stage.arm(data.draw(st.sampled_from(["crash", "delay-response", "lose-connection"])), "…")
+        if side != CLIENT:
+            reader.release(stage.now_us)
+        read = reader.read_sent if side == CLIENT else reader.read_received
+        read(chunk + b"\xff?\n\n\n" if mishap == "garbage" else chunk, stage.now_us)
+        stage.sleep(1)
+        if mishap in ("close", "fail", "stop_sending"):
+            getattr(reader, mishap)(stage.now_us)
+    reader.close(stage.now_us)
+    reader.release(stage.now_us)
+    assert [each for each in stage.work.stalled if each.waiting_since_us] == []
+    assert all(kind.unread <= kind.failed for kind in stage.work.kinds)
+
+
+def test_old_repro_counts_all_operations_of_a_path_as_one_kind():
+    tally = WorkTally((), is_repro_13=True)
+    tally.is_counting = True
+    [event] = decode([(CLIENT, post("/rpc", '{"jsonrpc": "2.0", "method": "ping"}'))])
+    tally.begin(Route("n2", "n1.http"), event.request, 1)
+    assert [(kind.shape, kind.purpose) for kind in tally.summarize(2).kinds] == [("POST /rpc", "real")]
