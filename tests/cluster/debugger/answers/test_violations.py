@@ -22,7 +22,7 @@ from cluster.telemetry.events import CheckStatusChanged
 from tests.cluster.debugger.live_reports import START_US, events, reports
 from tests.cluster.debugger.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.telemetry.sample_events import opened
-from tui.cli.repro_files import load_repro
+from tui.cli.debug.repro_files import load_repro
 
 pytestmark = pytest.mark.exhaustive
 

@@ -23,7 +23,7 @@ param = {{ bug = "never syncs", compaction = "USR1" }}
 ports = ["client"]
 cwd = "{{data}}"
 file.open = ""
-command = ["{{python}}", "-IS", "{TESTS}/cluster/debugger/user_systems/buggy_store.py", "{{param.bug}}", "{{client}}"]
+command = ["{{python}}", "-IS", "{TESTS}/cluster/failure_story/buggy_store.py", "{{param.bug}}", "{{client}}"]
 client = "redis://127.0.0.1:{{client}}"
 action.compact = {{ effect = "maintain", command = ["sh", "-c", "kill -{{param.compaction}} {{pid}}"] }}
 """
