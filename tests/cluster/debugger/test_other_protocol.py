@@ -24,6 +24,7 @@ from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.tracing.input_kinds import TIMER
 from cluster.telemetry.tracing.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
+from tests.architecture.source import read_contracts
 
 
 class Token(msgspec.Struct, frozen=True):
@@ -138,4 +139,6 @@ def test_generic_debugger_loads_no_built_in_explanation():
     script = "import sys, cluster.debugger.debugger, cluster.debugger.diagrams.diagram; print(*sys.modules)"
     modules = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
     assert "cluster.debugger.answers.why" in modules
-    assert [name for name in modules if name.startswith("cluster.debugger.") and name.count(".") > 2] == []
+    specific = read_contracts()["generic-debugger"]["forbidden_modules"].split()
+    assert "cluster.debugger.raft" in specific
+    assert set(modules) & set(specific) == set()
