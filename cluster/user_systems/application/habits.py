@@ -176,6 +176,8 @@ class Comparison:
         if len(activity.latest) >= count_min and set(activity.latest).isdisjoint(habit.statuses):
             got = join_words(list(dict.fromkeys(activity.latest)), "or")
             usual = join_words(habit.statuses[:RECURRING_MIN], "or")
+            if habit.shape and not has_exited and activity.tries.last_us < self._now_us - habit.rest_us:
+                return Change(f"{subject} last got {got}, and was not sent again; without faults, it gets {usual}")
             when = f"when {habit.caller} ends" if has_exited else self._waited
             return Change(f"{when}, {subject} still gets {got}; without faults, it gets {usual}", has_exited)
         has_failed_lately = activity.failed_us and activity.failed_us > self._now_us - self._baseline.trial_us

@@ -85,10 +85,10 @@ def _share_rows(view: DrillView, focused: str, width: int, height: int, *, has_c
         (focused, focus_rows.get(focused, 0)),
         ("alerts", message_rows),
         ("processes", 1),
-        ("batch_metrics", 3),
+        ("batch_metrics", min(3, table) if table else 3),
         ("log", 2),
         ("changes", min(change_rows, 2)),
-        ("batch_metrics", max(4, min(table, height // 2))),
+        ("batch_metrics", min(table, max(4, height // 2)) if table else 4),
         ("log", 3),
         ("processes", cards),
         ("processes", 2),  # for the chips, if there is no room for cards

@@ -100,7 +100,7 @@ def _find_diagnostic_lines(cause: ServerCause, observation: BatchObservation) ->
         lines = list(group)
         text = "\n".join(line.text for line in lines)
         for diagnostic in cause.diagnostics:
-            if found := compile_pattern(diagnostic.expect, re.MULTILINE).search(text):
+            for found in compile_pattern(diagnostic.expect, re.MULTILINE).finditer(text):
                 first = text.count("\n", 0, found.start())
                 last = text.count("\n", 0, found.end() - 1)
                 yield from lines[first : last + 1]

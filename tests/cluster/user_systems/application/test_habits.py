@@ -128,6 +128,17 @@ def test_other_status_after_a_brief_recovery_is_a_change(status):
     assert change.startswith(f"90 s after the fault, `POST /orders` from user to api still gets {status};")
 
 
+def test_request_that_is_given_up_is_not_said_to_fail_still():
+    def buy(stage):
+        stage.http("GET /price", 200)
+        order(stage)
+
+    stage = strike(buy)
+    stage.http("GET /price", 302)
+    change, _ = end(stage, order)
+    assert change == "`GET /price` from user to api last got 302, and was not sent again; without faults, it gets 200"
+
+
 def test_other_status_that_ends_is_no_change():
     assert end(strike(order), lambda stage: order(stage, 201 if stage.since_fault_s > 30 else 302)) == ("", 31)
 

@@ -23,7 +23,7 @@ from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.drill_views import MITIGATED, MOMENTS
 from tests.tui.row_text import joined_text
 from tests.tui.sample_views import healthy
-from tui.modes.drill.layout import arrange_console
+from tui.modes.drill.layout import _share_rows, arrange_console
 from tui.modes.drill.panes import processes
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
 from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, PROCESSES_PANE, DrillState
@@ -105,6 +105,14 @@ def test_routes_of_an_application_fit_80x24_and_the_affected_ones_are_never_hidd
     assert re.search(r"ROUTES .* rate usual errors p99 usual .* \d more", shown["batch_metrics"])
     assert shown["batch_metrics"].endswith("✖ web → db 0/s 15/s - - 8 ms no response for 9 s")
     assert "ERROR" in shown["log"]
+
+
+def test_single_route_leaves_no_empty_rows(exhausted_pool):
+    *earlier, last = exhausted_pool.batches
+    route = RouteState("web → db", 0, 15, None, None, 0.008, "no response for 9 s")
+    last = replace(last, observation=replace(last.observation, routes=(route,)))
+    view = replace(exhausted_pool, batches=(*earlier, last))
+    assert _share_rows(view, "alerts", 80, 18, has_columns=False)["batch_metrics"] == 2
 
 
 def test_final_checks_do_not_look_like_an_outage(exhausted_pool):

@@ -168,6 +168,15 @@ def test_output_that_a_diagnostic_expects_is_evidence_of_the_cause():
     assert truth.cause_evidence == {"trace/shell": (4, 5)}
 
 
+def test_every_line_that_a_diagnostic_expects_is_evidence():
+    diagnostic = Diagnostic(command="firewall", notice="A rule rejects the traffic.", expect="REJECT")
+    cause = ServerCause(diagnosis="Rejected", repair=("true",), diagnostics=(diagnostic,))
+    texts = ["RULE ACTION FROM TO", "1 REJECT web db", "1 REJECT db web"]
+    lines = [ObservedLine(1, "trace/shell", text, False, number, "INFO") for number, text in enumerate(texts, 1)]
+    truth = build_ground_truth(cause, BatchObservation(lines=tuple(lines)), [])
+    assert truth.cause_evidence == {"trace/shell": (2, 3)}
+
+
 def test_log_line_that_is_quoted_in_the_shell_counts_as_in_its_log():
     cause = ServerCause(diagnosis="Slow", repair=("true",), change="add a trigger", app_evidence="^db slow")
     texts = [
