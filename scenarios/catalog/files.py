@@ -40,20 +40,19 @@ def _find_spec_files(only_name: str = "") -> list[Path]:
     """Return the spec files of all incidents, or of the one in a directory `only_name`, ordered by family and name."""
     files: dict[tuple[str, str], Path] = {}
     for root in _list_roots():
-        with os.scandir(root) as entries:
-            families = [entry for entry in entries if entry.is_dir()]
-        for family in families:
-            for name in [only_name] if only_name else _list_names(family.path):
-                file = f"{family.path}/{name}/{SPEC_FILE}"
+        for family in _list_directories(str(root)):
+            for name in [only_name] if only_name else _list_directories(f"{root}/{family}"):
+                file = f"{root}/{family}/{name}/{SPEC_FILE}"
                 if os.path.isfile(file):
-                    files.setdefault((family.name, name), Path(file))
+                    files.setdefault((family, name), Path(file))
     return [files[key] for key in sorted(files)]
 
 
-def _list_names(directory: str) -> list[str]:
+def _list_directories(parent: str) -> list[str]:
     try:
-        return os.listdir(directory)
-    except PermissionError:  # such as a `__pycache__` that another user's run has left
+        with os.scandir(parent) as entries:
+            return [entry.name for entry in entries if entry.is_dir()]
+    except (FileNotFoundError, PermissionError):  # another user's run can leave a `__pycache__` that we cannot read
         return []
 
 
