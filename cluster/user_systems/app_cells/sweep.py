@@ -26,6 +26,7 @@ from cluster.user_systems.app_cells.runs import Fault, Run, Runner
 from cluster.user_systems.app_cells.story import CellStory, Line, tell_story
 from cluster.user_systems.app_cells.table import Failure, Table
 from cluster.user_systems.application.habits import learn_habits, list_silent_workers
+from cluster.user_systems.application.redirects import describe_lasting_redirect
 
 WORK_US: Final[Micros] = 10 * SECOND  # a task that runs every 5 s is seen, and one request a second is enough work
 PAUSE_US: Final[Micros] = 35 * SECOND  # just over the commonest lease
@@ -134,8 +135,10 @@ class TableSweep:
             reason = "; ".join(filter(None, (baseline.reason, hint)))
             return RunVerdict(baseline.verdict, f"without any fault, {reason}")
         work = baseline.records.result.work
-        if work and work.doubt:  # a cell is shorter, so it could end before the application breaks
-            return RunVerdict(Verdict.UNKNOWN, f"without any fault, {work.doubt}; fix that first")
+        drivers = {server.node for server in self.table.file.servers if server.is_driver and not server.is_suite}
+        redirect = describe_lasting_redirect(request for request in baseline.requests if request.source in drivers)
+        if doubt := (work and work.doubt) or redirect:  # a shorter cell could end before the application breaks
+            return RunVerdict(Verdict.UNKNOWN, f"without any fault, {doubt}; fix that first")
         stopped = {stop.node for stop in baseline.records.driver_stops}
         for server in self.table.file.servers:
             if server.is_suite and server.node in stopped:

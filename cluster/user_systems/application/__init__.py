@@ -12,6 +12,8 @@ Real time and simulation both report facts here, and carry out the decisions. Th
    each program matches its `habits`. Then they are stopped, and the checks run for the last time.
 6. If no check has failed, `evidence` decides whether the run has earned its PASS, and says what it has not shown.
 
+`redirects` tells `app` and the drills whether a run without faults has ended on an error page.
+
 A *kind* of request is one shape (see `cluster.user_systems.decoding`), from the programs of one `[server.NAME]` table
 to those of another. A kind is *stalled* if it has succeeded, but not since the last fault ended. It is *failing* if it
 has succeeded, but its latest requests have all failed. Only a stalled kind can fail a run.

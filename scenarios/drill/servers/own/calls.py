@@ -14,12 +14,11 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
 from cluster.user_systems.app_cells.labels import name_statement
+from cluster.user_systems.application.redirects import is_redirect
 from cluster.user_systems.decoding.redis import is_blocking
 
 NO_RESPONSE = "no response"
 _HTTP_STATUS = re.compile(r"[1-5][0-9]{2}\b")
-_HTTP_REQUEST = re.compile(r"[A-Z]+ /")
-_REDIRECTS = ("301", "302", "303", "307", "308")  # 304 only says that the caller's copy is current
 _VALUE = re.compile(r"""\d+|"[^"]*"|'[^']*'""")
 _STATUS_CHARS_MAX = 40  # the rest of an error often quotes values
 
@@ -66,11 +65,7 @@ class Call(NamedTuple):
 
     @property
     def is_redirect(self) -> bool:
-        return (
-            self.has_response
-            and bool(_HTTP_REQUEST.match(self.record.shape))
-            and self.record.result.startswith(_REDIRECTS)
-        )
+        return self.has_response and is_redirect(self.record)
 
     @property
     def status(self) -> str:

@@ -19,6 +19,7 @@ from cluster.server_file.model import ServerFile
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING, RequestsLogged
 from cluster.telemetry.events import Event
 from cluster.text.escaping import escape_line
+from cluster.user_systems.application.redirects import describe_lasting_redirect
 from scenarios.drill.engine.journal import Listener
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.loading.definition import ServerDrill, Setup, build_survey_lab, find_files, has_causes_file
@@ -157,6 +158,8 @@ def _judge_requests(requests: Sequence[Call]) -> str:
             f"{len(failed)} of the drivers' {len(requests)} requests fail without any fault, "
             f"such as {last.kind.label}: {last.error}; fix that first"
         )
+    if redirect := describe_lasting_redirect(call.record for call in requests):
+        return f"without any fault, {redirect}; fix that first"
     if len(requests) < _REQUESTS_MIN:
         return f"the drivers sent only {len(requests)} requests in {BASELINE_MAX_S:g} s; make one send one each second"
     return ""

@@ -14,7 +14,7 @@ from cluster.telemetry.verdict import RunVerdict, Verdict
 from cluster.user_systems.app_cells.judging import CellResult, judge_run
 from cluster.user_systems.app_cells.runs import Run
 from cluster.user_systems.app_cells.sweep import TableOptions, TableSweep
-from tests.cluster.user_systems.app_cells.traffic import DB, FILE, USER, Traffic
+from tests.cluster.user_systems.app_cells.traffic import DB, FILE, USER, WORKER, Traffic
 
 UNCHECKED_FILE = replace(FILE, checks=())
 RECOVERED = RequestKind(caller="user", target="db", shape="RPUSH orders", succeeded=11, before=10, after=1)
@@ -48,10 +48,13 @@ def test_cell_that_ends_unlike_the_baseline_proves_nothing():
     assert judge_run(FILE, run) == CellResult(state="unknown", reason="worker is still silent", is_changed=True)
 
 
-def sweep(doubt):
+def sweep(doubt="", statuses=(), source=USER):
     """Return the table of an application that recovers in every cell, and whose baseline has this doubt."""
     traffic = Traffic()
     traffic.call("RPUSH", "orders", "A100", source=USER)
+    for status in statuses:
+        response = b"HTTP/1.1 %d X\r\nContent-Length: 0\r\n\r\n" % status
+        traffic.talk(b"POST /orders HTTP/1.1\r\n\r\n", response, source=source)
     run = traffic.finish()
     *items, result = run.items
     result = replace(result, work=replace(result.work, doubt=doubt))
@@ -70,7 +73,26 @@ def test_baseline_that_stops_working_ends_the_table_before_any_cell():
     assert table.results == {}
 
 
-def test_baseline_that_keeps_working_is_followed_by_every_cell():
-    table = sweep("")
+def test_baseline_that_turns_to_a_redirect_ends_the_table_before_any_cell():
+    table = sweep(statuses=[201] * 3 + [302] * 5)
+    redirect = "`POST /orders` worked at first, but its last 5 requests were redirected (302 X)"
+    assert table.derive_verdict() == RunVerdict(Verdict.UNKNOWN, f"without any fault, {redirect}; fix that first")
+    assert table.results == {}
+
+
+@pytest.mark.parametrize(
+    ("statuses", "source"),
+    [
+        pytest.param([], USER, id="no HTTP"),
+        pytest.param([302] * 9, USER, id="a form that always redirects"),
+        pytest.param([200] + [302] * 9, USER, id="after one invalid form"),
+        pytest.param([200] * 3 + [302, 200] + [302] * 5, USER, id="now and then"),
+        pytest.param([200] * 9 + [302], USER, id="after a logout"),
+        pytest.param([200] * 3 + [304] * 9, USER, id="not modified"),
+        pytest.param([200] * 3 + [307] * 9, WORKER, id="between servers"),
+    ],
+)
+def test_baseline_that_keeps_working_is_followed_by_every_cell(statuses, source):
+    table = sweep(statuses=statuses, source=source)
     assert table.derive_verdict().kind is Verdict.PASS
     assert table.results == dict.fromkeys(table.cells, PASSED)

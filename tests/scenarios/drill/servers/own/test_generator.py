@@ -12,11 +12,11 @@ from scenarios.drill.servers.loading.definition import (
     load_server_drill,
     write_causes,
 )
-from scenarios.drill.servers.own.calls import Kind, Route
+from scenarios.drill.servers.own.calls import Call, Kind, Route
 from scenarios.drill.servers.own.preparation import _describe_hang, _judge_requests
 from scenarios.drill.trainee.shell_effects import is_read_only
 from tests.programs import needs
-from tests.scenarios.drill.servers.own.applications import ORDER, STORE, build_baseline, build_call
+from tests.scenarios.drill.servers.own.applications import ORDER, STORE, build_baseline, build_call, build_record
 from tui.cli import run
 
 pytestmark = needs("postgres", "redis-server", "redis-cli")
@@ -101,6 +101,13 @@ def test_key_that_needs_the_orders_is_refused(store):
 def test_application_must_work_without_faults(errors, problem):
     found = _judge_requests([build_call(ORDER, 1, error=error) for error in errors])
     assert (bool(found), found[: len(problem)]) == (bool(problem), problem)
+
+
+def test_application_must_not_turn_to_a_redirect_without_faults():
+    results = ["201 Created"] * 10 + ["302 Found"] * 10
+    records = [build_record(ORDER, 1, 2, result, is_error=False) for result in results]
+    found = _judge_requests([Call(ORDER, record, 1, 2, has_response=True) for record in records])
+    assert "`POST /orders` worked at first, but its last 10 requests were redirected (302 Found)" in found
 
 
 @pytest.mark.parametrize(
