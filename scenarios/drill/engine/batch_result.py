@@ -77,7 +77,13 @@ def describe_batch(batch: BatchResult) -> str:
         return f"{batch.truth.alert} firing"
     if batch.violations or batch.clean:
         return format_count(batch.violations, "violation") if batch.violations else "clean"
-    return f"no violations, but only {batch.served:.0%} of requests served"
+    return f"no violations, but {format_low_share(batch.served)} of requests served"
+
+
+def format_low_share(share: float) -> str:
+    """Return "only 40%", or a plain "0%"."""
+    percent = f"{share:.0%}"
+    return percent if percent == "0%" else f"only {percent}"
 
 
 def describe_scale_change(before: float, after: float) -> str:

@@ -14,7 +14,7 @@ from enum import Enum, auto
 import msgspec
 
 from cluster.text.phrases import format_count
-from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult
+from scenarios.drill.engine.batch_result import SERVED_MIN, BatchResult, format_low_share
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring.ground_truth import total_impact
@@ -119,7 +119,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
             parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
         if shares:
             period = "" if len(batches) == 1 else " in the worst batch"
-            parts.append(f"only {min(shares):.0%} of {self.work_noun}{period}")
+            parts.append(f"{format_low_share(min(shares))} of {self.work_noun}{period}")
         parts += dict.fromkeys(f"{batch.truth.alert} firing" for batch in batches if batch.truth.alert)
         return ", ".join(parts)
 

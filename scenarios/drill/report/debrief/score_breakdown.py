@@ -138,8 +138,9 @@ def _format_time_and_target(event: str, elapsed_s: float | None, target_s: float
 def describe_impact(log: DrillLog, score: Score, drill_spec: DrillSpec) -> str:
     """Describe the customer impact, and how much of it came from batches that started after the target time."""
     if not log.valid_affected_batches:
-        began = any(batch.affected for batch in log.batches)
-        return "no request batch could be scored during the incident" if began else "none recorded"
+        if any(batch.affected for batch in log.batches):
+            return "no request batch could be scored during the incident"
+        return "not measured: the drill ended before the incident's first batch of requests did"
     impacted = list_unclean_batches(log)
     meter = ImpactMeter.for_drill(log, drill_spec)
     text = meter.describe(impacted) if impacted else "none"

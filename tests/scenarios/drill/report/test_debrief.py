@@ -119,6 +119,7 @@ def test_effect_of_an_earlier_change_is_not_attributed_to_a_later_one() -> None:
             "20 violations; no batch with impact started more than 20 s after the page; no recovery was confirmed",
         ),
         ("....!!", "no request batch could be scored during the incident"),
+        ("..", "not measured: the drill ended before the incident's first batch of requests did"),
         ("..✓✓", "none in the scored batches"),
     ],
 )

@@ -157,6 +157,7 @@ def test_stopping_the_workload_is_not_a_fix() -> None:
     found = score_drill(stopped, DRILL)
     assert (found.recovered, found.impact.late_relative_impact) == (False, 0.8)
     assert describe_batch(stopped.batches[-1]) == "no violations, but only 20% of requests served"
+    assert describe_batch(replace(stopped.batches[-1], served=0)) == "no violations, but 0% of requests served"
 
 
 def test_slightly_lower_throughput_still_counts_as_a_fix() -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.text.durations import format_minutes
-from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, describe_scale_change
+from scenarios.drill.engine.batch_result import CANNOT_SLOW_DOWN, describe_scale_change, format_low_share
 from scenarios.drill.report.postmortem.phrases import as_sentence
 from scenarios.drill.trainee.countdown import Awaited
 from scenarios.drill.trainee.trends import BatchState
@@ -158,9 +158,9 @@ def _describe_outcome(view: DrillView) -> Span | None:
     if last is None or trainee_changes[-1].effective_s > last.began_s:
         return Span("Mitigation submitted. Watch the charts and the alerts for its effect.", "text")
     if not last.violations:
+        share = format_low_share(last.served)
         return Span(
-            f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
-            "warn",
+            f"No violations, but {share} of requests were served. The service must also stay available.", "warn"
         )
     if last.impact == 0:
         return Span(

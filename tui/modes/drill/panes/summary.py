@@ -11,6 +11,7 @@ from itertools import takewhile
 
 from cluster.text.durations import format_minutes
 from cluster.text.phrases import format_count
+from scenarios.drill.engine.batch_result import format_low_share
 from scenarios.drill.trainee.observations import ERRORS, LATENCY, TRAFFIC
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.series import Series, find_failing_operation, list_series
@@ -101,7 +102,7 @@ def describe_impact(view: DrillView) -> Span | None:
     if view.has_steady_traffic:
         return Span(("▲ not recovered" if view.is_alert_firing else "◌ confirming recovery"), "warn")
     if not last.violations:
-        return Span(f"✖ only {last.served:.0%} of requests served", "bad")
+        return Span(f"✖ {format_low_share(last.served)} of requests served", "bad")
     if not last.impact_count:
         return Span(f"✖ no {view.impact_unit}, but other checks fail", "bad")
     period_s = view.batches[-1].began_s - last.began_s if view.is_batch_running else view.batch_interval_s
