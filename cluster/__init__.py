@@ -16,6 +16,6 @@ from cluster.runtime import native  # noqa: F401
 # isort: split
 from cluster import compat
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 
 compat.install(__name__)
