@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
+from cluster.core.types import SECOND, Micros
 from cluster.telemetry.events import TermRun
 from tui.widgets.cluster_picture.scene import Label
 from tui.widgets.cursor import Cursor
@@ -28,11 +29,15 @@ class Log(NamedTuple):
 
 
 class Replaced(NamedTuple):
-    """A node's `log` before its entries from `first_index` on were overwritten. `when` is such as "2 s ago"."""
+    """A node's `log` before its entries from `first_index` on were overwritten, which was `age_us` ago."""
 
     first_index: int
     log: Log
-    when: str = ""
+    age_us: Micros = 0
+
+    @property
+    def when(self) -> str:
+        return f"{self.age_us // SECOND} s ago" if self.age_us >= SECOND else "just now"
 
 
 class NodeLog(NamedTuple):

@@ -94,7 +94,7 @@ def _describe_replaced(view: ClusterView, node: NodeView, log: Log | None) -> Re
     # The last report may still have the old entries, and a faulty node may delete entries that nothing replaces.
     if log.term_at(overwrite.first_index) in (0, old.term_at(overwrite.first_index)):
         return None
-    return Replaced(overwrite.first_index, old, f"{age_us // SECOND} s ago" if age_us >= SECOND else "just now")
+    return Replaced(overwrite.first_index, old, age_us)
 
 
 def _list_details(view: ClusterView, state: NodeState) -> dict[str, str]:

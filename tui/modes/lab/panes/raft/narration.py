@@ -105,9 +105,10 @@ def _explain_replacement(comparison: Comparison) -> Span | None:
     replaced = [(name, each.node.replaced) for name, each in comparison.standings.items() if each.node.replaced]
     if not replaced:
         return None
-    first = replaced[0][1].first_index
+    newest_name, newest = min(replaced, key=lambda pair: pair[1].age_us)
+    first = newest.first_index
     same = {name: old.log.last_index for name, old in replaced if old.first_index == first}
-    term = comparison.standings[replaced[0][0]].log.term_at(first)
+    term = comparison.standings[newest_name].log.term_at(first)
     return Span(
         f"{_join(list(same))} discarded {_name_entries(first, max(same.values()))}, and took the version of "
         f"the leader of term {term}. A leader's log overwrites any entries that conflict with it.",
