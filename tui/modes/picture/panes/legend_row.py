@@ -14,11 +14,11 @@ from tui.modes.picture.panes.summary import describe_faults
 from tui.modes.picture.panes.traffic import label_style
 from tui.state import Line, Row, Span
 from tui.widgets.cluster_picture.scene import Label
-from tui.widgets.drawing.spans import width_of
+from tui.widgets.drawing.spans import count, width_of
 from tui.widgets.legend import Symbol
 
 _FAULTS_WIDTH_MAX = 32  # fits beside a short rumor at 80 columns
-_LOSSES_WIDTH = len(" ✗ 100 lost ")  # always reserved, so that the first loss pushes out no symbol
+_LOSSES_WIDTH_MIN = 12  # reserved before any loss, so that the first one seldom pushes out a symbol
 
 
 def render_legend(frame: Frame, emphasis: Emphasis, notice: str, width: int) -> Row:
@@ -29,11 +29,13 @@ def render_legend(frame: Frame, emphasis: Emphasis, notice: str, width: int) -> 
         text = Label((mask_controls(frame.focus.rumour.text),)).fitted(width // 3)
         line += [Span(f" {frame.focus.rumour_noun.upper()} ", "heading"), Span(f" {text} ", "text")]
     ending = Span(f" {notice} " if notice else "", "dim")
+    # Without a noun, the count would read as that of lost log entries.
+    losses = Span(f" ✗ {count(frame.lost_count, 'msg')} lost " if frame.lost_count else "", "bad")
+    reserved_width = max(_LOSSES_WIDTH_MIN, width_of([losses]))
     for symbol in _list_symbols(frame, emphasis):
         entry = [Span(" "), Span(symbol.glyph, symbol.style), Span(f" {symbol.meaning} ", "dim")]
-        if width_of([*line, *entry, ending]) + _LOSSES_WIDTH <= width:
+        if width_of([*line, *entry, ending]) + reserved_width <= width:
             line += entry
-    losses = Span(f" ✗ {frame.lost_count} lost " if frame.lost_count else "", "bad")
     return *line, Span("─" * (width - width_of([*line, losses, ending])), "frame"), losses, ending
 
 
