@@ -66,7 +66,7 @@ def command(
     if stop and not labs:
         raise UsageError("no lab is running, so there is nothing to stop")
     if stop and len(labs) > 1 and not run:
-        problem = "several labs are running, so none was stopped; repeat the command with each name"
+        problem = "several labs are running, so none was stopped; repeat the command with the name of one"
         raise UsageError(_format_labs(problem, labs, numbered=False))
     if stop and run.isdecimal() and all(lab.name != run for lab in labs):
         problem = "to stop a lab, give its name, because the numbers shift when a lab stops"

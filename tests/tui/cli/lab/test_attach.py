@@ -15,7 +15,7 @@ from tui.cli.exits import USAGE
     ("arguments", "how"),
     [
         ([], "`faultline attach 1`"),
-        (["--end"], "none was stopped; repeat the command with each name"),
+        (["--end"], "none was stopped; repeat the command with the name of one"),
         (["--stop", "1"], "give its name"),
     ],
 )
