@@ -177,6 +177,8 @@ def build_client_card(view: DrillView, component: Component) -> Node:
     for name, direction, text in ((ERRORS, 1, "{} fail"), (LATENCY, 1, "p99 {}"), (TRAFFIC, -1, "only {}")):
         if (each := series.get(name)) is not None and each.direction == direction:
             wordings = [text.format(each.format(each.value))]
+            if name == TRAFFIC and not each.value:
+                wordings = ["no traffic"]
             if name == ERRORS and (operation := find_failing_operation(view)):
                 is_total = view.outcomes.error_percents[operation] == 100
                 wordings = [f"{operation}s fail", f"no {operation}s" if is_total else wordings[0]]

@@ -356,8 +356,7 @@ def _describe_detection_delay(facts: IncidentFacts, onset: BatchResult) -> str:
         event = "the first record of customer impact" + (", in a run with no valid result" if onset.invalid else "")
     else:
         began_s = onset.began_s
-        which = "an affected batch with no valid result" if onset.invalid else "the first batch with customer impact"
-        which = "the first affected batch" if onset.truth.alert else which
+        which = "an affected batch with no valid result" if onset.invalid else "the first affected batch"
         event = f"the start of {which}"
     delay_s = -facts.seconds_from_page(began_s)
     return f"{_format_period(abs(delay_s))} {'after' if delay_s >= 0 else 'before'} {event}"

@@ -9,6 +9,7 @@ from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import (
     ERRORS,
     NS,
+    TRAFFIC,
     AlertState,
     BatchObservation,
     Change,
@@ -77,6 +78,25 @@ def test_missing_orders_come_first_although_no_request_fails():
     assert "no errors" not in draw(summary, view)
     assert cards.build_client_card(view, APP).role.wordings[0] == "✖ 444 missing"
     assert "MissingOrders" in draw(alerts, replace(view, alerts=firing), height=1)
+
+
+def test_summary_shows_no_tick_while_hardly_any_request_is_answered():
+    def add_traffic(batch):
+        rate = 0 if batch.state == BatchState.RUNNING else 8
+        [errors] = batch.observation.signals
+        signals = (errors, Signal(TRAFFIC, "/s", rate, (rate,) * len(errors.samples)))
+        return replace(batch, observation=replace(batch.observation, signals=signals))
+
+    view = build_server_view(0)
+    assert "✓ no errors" in draw(summary, view)
+    view = replace(view, batches=tuple(map(add_traffic, view.batches)))
+    assert draw(summary, view).split() == ["✖", "traffic", "0/s", "(usual", "8/s)"]
+    assert cards.build_client_card(view, APP).role.wordings[0] == "✖ no traffic"
+
+
+def test_single_pin_is_said_to_be_too_few():
+    resolving = UiState().with_mode_state(DrillState(dialog="resolve"))
+    assert "1 pin, but full points need 2" in draw(dialog, replace(PAGING, pins={"3 app:1": "timeout"}), resolving)
 
 
 @pytest.mark.parametrize(("silent_s", "symptoms"), [(0.1, []), (6.0, ["silent 6.0 s"])])

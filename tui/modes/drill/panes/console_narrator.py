@@ -220,9 +220,8 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> Span:
     elif is_focused(ui, "log") and view.pins:
         text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search the log."
     elif is_focused(ui, "log"):
-        text = (
-            "Select a line (↑ ↓) that shows the cause or impact, then press e to pin it or enter to search for its ID."
-        )
+        lines = f"{PINS_MIN} to {PINS_MAX} lines that show the cause or impact"
+        text = f"Pin {lines}: select one (↑ ↓), then press e. Press enter to search for its ID."
     elif is_focused(ui, "batch_metrics"):
         text = "↑ and ↓ mark deviations from the baseline. Select an event and press enter to see its log lines."
     else:

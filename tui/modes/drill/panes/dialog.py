@@ -16,7 +16,7 @@ from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes import pins, service
 from tui.modes.drill.panes.summary import describe_impact
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DrillView, ServiceSetting
+from tui.modes.drill.view import PINS_MIN, DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import block_at, render_visible_blocks
 from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
@@ -115,8 +115,13 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
         detail += wrap_to_rows(
             answer, width - 2, "accent" if view.detail_answer else "warn", " Answer    ", lines_max=2
         )
-    evidence = count(len(view.pins), "pin") if view.pins else "none (press e on a log line to pin it)"
+    evidence = _describe_pins(view) if view.pins else "none (press e on a log line to pin it)"
     return [(), *detail, *summary, (Span(" Evidence  ", "dim"), Span(evidence, "text" if view.pins else "dim"))]
+
+
+def _describe_pins(view: DrillView) -> str:
+    text = count(len(view.pins), "pin")
+    return text if len(view.pins) >= PINS_MIN else f"{text}, but full points need {PINS_MIN}"
 
 
 def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[list[Row]]:
@@ -189,7 +194,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     if view.detail_question:
         checklist.append(("Detail", view.detail_answer, "d and t to answer"))
     checklist += [
-        ("Evidence", count(len(view.pins), "pin") if view.pins else "", "e to pin a log line"),
+        ("Evidence", _describe_pins(view) if view.pins else "", "e to pin a log line"),
         ("Severity", f"SEV{view.severity}" if view.severity else "", "s to set it"),
         ("Last update", view.last_update, "u to post one"),
     ]

@@ -30,6 +30,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.in_progress:
         return []
     answers = [*_describe_requests(view)]
+    if _has_traffic_collapsed(view):  # the ticks would describe the last requests before that
+        answers = [answer for answer in answers if answer.style != "good"]
     if not view.has_steady_traffic and view.pages and not view.is_alert_firing:
         # A fix may work by rejecting or delaying requests, so these are no sign that the incident continues.
         answers = [Span(text.replace("✖", "▲"), "warn" if style == "bad" else style) for text, style in answers]
@@ -77,6 +79,11 @@ def _has_outdated_results(view: DrillView) -> bool:
     if view.has_steady_traffic or not view.is_measuring_impact or not view.is_batch_running:
         return False
     return bool(view.completed_batches) and view.completed_batches[-1].state == BatchState.CLEAN
+
+
+def _has_traffic_collapsed(view: DrillView) -> bool:
+    traffic = list_series(view).get(TRAFFIC)
+    return view.has_steady_traffic and view.is_alert_firing and traffic is not None and traffic.direction < 0
 
 
 def _is_replaced(impact: Span, view: DrillView) -> bool:
