@@ -232,18 +232,25 @@ def _rank(waits: Sequence[Wait], origin: int | Blocker) -> tuple[bool, float, bo
 # ---- wording ---------------------------------------------------------------------------------------------------------
 
 
-def describe_blockers(blockers: Iterable[Blocker], messages: str) -> Cause:
-    """Return a clause such as `n1 and n2 were paused (fault #2)`, or `a partition (fault #1) blocked` + `messages`."""
+def describe_blockers(blockers: Iterable[Blocker], messages: str | Callable[[set[Blocker]], str]) -> Cause:
+    """Return a clause such as `n1 and n2 were paused (fault #2)`, or `a partition (fault #1) blocked` + `messages`.
+
+    If the network faults differ in the messages that they affect, `messages` returns those of one clause's blockers.
+    """
     groups: dict[tuple[str, int], set[Blocker]] = {}
     for blocker in sorted(blockers, key=lambda blocker: blocker.fault):
         # Network faults of one kind share a clause, because it does not say which links each of them affects.
         groups.setdefault((blocker.cause, blocker.fault if blocker.node else 0), set()).add(blocker)
     cause = Cause()
+    last_messages = None
     for position, ((kind, _), group) in enumerate(groups.items(), start=1):
         faults = frozenset([blocker.fault for blocker in group if blocker.fault])
         if kind in _NETWORK_TEXTS:
-            text = f"{_NETWORK_TEXTS[kind][len(faults) > 1].format(fault=_cite(faults))} {messages}"
-            messages = "them" if messages.endswith("s") else "it"
+            affected = messages if isinstance(messages, str) else messages(group)
+            pronoun = "them" if affected.endswith("s") else "it"
+            action = _NETWORK_TEXTS[kind][len(faults) > 1].format(fault=_cite(faults))
+            text = f"{action} {pronoun if affected == last_messages else affected}"
+            last_messages = affected
         else:
             nodes = join_words(sorted_by_number(blocker.node for blocker in group))
             text = _NODE_TEXTS[kind][len(group) > 1].format(nodes=nodes, fault=_cite(faults))

@@ -51,10 +51,13 @@ def explain_missing_acks(trace: RunTrace, appended: Turn, index: int, step: int,
         if voter == leader or voter not in acknowledged:
             waits[voter] = conditions.build_wait(hindrances)
     blockers = find_blockers([*waits.values()], len(voters) - majority(len(voters)) + 1, _COMMIT_US).causes
-    links = {blocker for blocker in blockers if not blocker.node}
-    cut_off = [voter for voter, wait in waits.items() if not links.isdisjoint(wait.list_blockers())]
+
+    def name_traffic(network_faults: set[Blocker]) -> str:
+        cut_off = [voter for voter, wait in waits.items() if not network_faults.isdisjoint(wait.list_blockers())]
+        return f"{leader}'s traffic with {join_words(cut_off)}"
+
     others = [blocker for blocker in blockers if blocker.cause != "stepped_down"]
-    cause = describe_blockers(others, f"{leader}'s traffic with {join_words(cut_off)}")
+    cause = describe_blockers(others, name_traffic)
     if step_down is None or len(others) == len(blockers):
         return cause
     resignation = explain_step_down(trace, step_down)

@@ -136,6 +136,13 @@ def _network_fault(records, phrase, numbers):
     return is_kind and (has_loss or phrase.lower() != "packet loss")
 
 
+@checks(rf"{FAULT} (?:blocked|dropped|held up|delayed) (n\d)'s traffic with {NODES}")
+def _affected_links(records, numbers, leader, peers):
+    """A fault can affect a link only if it has one of its ends as a target."""
+    targets = {node for number in _numbers(numbers) for node in records.faults[number].targets}
+    return leader in targets or set(_names(peers)) <= targets
+
+
 @checks(r"(n\d) crashed \S+ \S+ and restarted")
 def _restarted(records, node):
     return sum(turn.node == node and turn.input_kind == START for turn in records.turns) > 1

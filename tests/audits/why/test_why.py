@@ -95,6 +95,15 @@ def test_planted_error_fails_the_audit(judgements, name):
     assert any(PLANTED[name][1] in error for judgement in caught for error in judgement.errors)
 
 
+def test_each_network_fault_is_named_with_its_own_links():
+    """A partition isolates n3, so the leader's packet loss affects only its link to n1."""
+    [judgement] = [each for each in judge_run(generate_run(70_085)) if each.event.kind == "uncommitted"]
+    clauses = "blocked n2's traffic with n3, and packet loss (fault #2) dropped n2's traffic with n1."
+    assert judgement.conclusion.endswith(clauses)
+    planted = judge_run(generate_run(70_085), reword("traffic with n3,", "traffic with n1 and n3,"))
+    assert any("false clause" in error for each in planted for error in each.errors)
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(3_600)
 def test_conclusions_about_500_runs_are_right():
