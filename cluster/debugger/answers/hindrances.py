@@ -155,6 +155,8 @@ class Conditions:
         messages = [each for each in self._list_messages(link) if fault.start_us <= each.sent.at_us <= fault.end_us]
         if isinstance(command, model.RandomLinkFault) and command.verb == "loss":
             share = command.chance
+            # A message that a partition has dropped shows nothing about the loss, which would have met it otherwise.
+            messages = [each for each in messages if not self._is_lost(each, "cut")]
             if messages:  # the trace does not show which of several faults dropped a message
                 share = self._share_lost(messages, "loss") * command.chance / self._add_loss_chances(fault, link)
             # Neither figure is enough: 30% loss can drop four heartbeats in a row, and 5% the only one.
@@ -197,9 +199,11 @@ class Conditions:
         return longest_us
 
     def _share_lost(self, messages: Sequence[TracedMessage], cause: str) -> float:
-        outcomes = [self._trace.message_outcome(message, self._until_step) for message in messages]
-        lost = [outcome for outcome in outcomes if isinstance(outcome, LostMessage) and outcome.cause == cause]
-        return len(lost) / max(1, len(messages))
+        return sum(self._is_lost(message, cause) for message in messages) / max(1, len(messages))
+
+    def _is_lost(self, message: TracedMessage, cause: str) -> bool:
+        outcome = self._trace.message_outcome(message, self._until_step)
+        return isinstance(outcome, LostMessage) and outcome.cause == cause
 
     def _list_messages(self, link: Link) -> list[TracedMessage]:
         """Return the messages that were sent on a link during the period."""

@@ -95,13 +95,21 @@ def test_planted_error_fails_the_audit(judgements, name):
     assert any(PLANTED[name][1] in error for judgement in caught for error in judgement.errors)
 
 
+def judge_uncommitted_entry(seed, ask=ask):
+    return next(each for each in judge_run(generate_run(seed), ask) if each.event.kind == "uncommitted")
+
+
 def test_each_network_fault_is_named_with_its_own_links():
-    """A partition isolates n3, so the leader's packet loss affects only its link to n1."""
-    [judgement] = [each for each in judge_run(generate_run(70_085)) if each.event.kind == "uncommitted"]
-    clauses = "blocked n2's traffic with n3, and packet loss (fault #2) dropped n2's traffic with n1."
-    assert judgement.conclusion.endswith(clauses)
-    planted = judge_run(generate_run(70_085), reword("traffic with n3,", "traffic with n1 and n3,"))
-    assert any("false clause" in error for each in planted for error in each.errors)
+    """A ring separates the leader n1 from n3 and n4, and the link from n2 loses packets."""
+    clauses = "blocked n1's traffic with n3 and n4, and packet loss (fault #3) dropped n1's traffic with n2."
+    assert judge_uncommitted_entry(70_051).conclusion.endswith(clauses)
+
+
+def test_link_that_a_fault_does_not_affect_fails_the_audit():
+    """The first fault isolates only n3."""
+    blame_partition = reword(r"packet loss \(fault #2\) dropped", "a partition (fault #1) blocked")
+    errors = judge_uncommitted_entry(70_085, blame_partition).errors
+    assert "false clause: (fault #1) blocked n2's traffic with n1 and n3" in errors
 
 
 @pytest.mark.slow

@@ -31,7 +31,7 @@ DECOYS = {
     "at 0.3 loss all 5%": ("loss n1 95%", "slow n1 900ms"),
     "at 0.3 slow n2 > n3 25ms": ("slow n1 900ms",),
     "at 0.3 crash n4": ("crash n1",),
-    "at 0.3 cut n1 | n5": ("isolate n1", "pause n1"),
+    "at 0.3 cut n1 | n5": ("isolate n1", "pause n1", "loss n1 95%"),
     "at 0.3 drift all 1.01": ("pause n1",),
     "at 0.49 pause n1 for 5ms": ("pause n1", "isolate n1"),
     "at 0.55 pause n2,n3,n4,n5 for 10ms": ("loss n1 95%",),
