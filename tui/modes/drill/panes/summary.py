@@ -112,7 +112,8 @@ def describe_impact(view: DrillView) -> Span | None:
         return Span(f"✖ {format_low_share(last.served)} of requests served", "bad")
     if not last.impact_count:
         return Span(f"✖ no {view.impact_unit}, but other checks fail", "bad")
-    period_s = view.batches[-1].began_s - last.began_s if view.is_batch_running else view.batch_interval_s
+    until_s = view.batches[-1].began_s if view.is_batch_running else view.now_s
+    period_s = until_s - last.began_s
     return Span(f"✖ {view.impact_unit}: {format_number(last.impact_count)} in {period_s:.0f} s", "bad")
 
 
