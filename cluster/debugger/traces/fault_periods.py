@@ -89,8 +89,8 @@ def list_stops(
 ) -> list[Stop]:
     """Return the periods since `since_us` in which a process was stopped, one for each fault that kept it so."""
     stops: list[Stop] = []
-    for state, start_us, end_us in _list_stopped_states(trace, node, until_step):
-        if end_us + _AFTERMATH_US < since_us:
+    for state, start_us, end_us, is_killed in _list_stopped_states(trace, node, until_step):
+        if end_us + _AFTERMATH_US < since_us and not is_killed:
             continue
         causes = [
             fault
@@ -104,27 +104,28 @@ def list_stops(
             stops.append(Stop(node, state, 0, start_us, end_us))
         last = max(causes, key=lambda fault: fault.end_us, default=None)
         for fault in causes:
-            # A real process needs some time to start again after the last fault has ended.
-            is_extended = fault is last and end_us != FOREVER_US
+            # A real process needs some time to start again after the last fault has ended. A paused process that is
+            # then killed stays silent, so its pause counts for as long as it was planned.
+            is_extended = fault is last and end_us != FOREVER_US and not is_killed
             stops.append(Stop(node, state, fault.id, fault.start_us, end_us if is_extended else fault.end_us))
     return [stop for stop in (*stops, *_list_unconfirmed_stops(faults, node, stops)) if stop.end_us >= since_us]
 
 
-def _list_stopped_states(trace: RunTrace, node: NodeId, until_step: int) -> Iterator[tuple[str, Micros, Micros]]:
+def _list_stopped_states(trace: RunTrace, node: NodeId, until_step: int) -> Iterator[tuple[str, Micros, Micros, bool]]:
+    """Yield each state with its start and its end, and whether it is a pause that a crash has ended."""
     state = trace.process_state(node, trace.first_step) if trace.first_step else "up"
     start_us = 0
     is_known = True  # whether the state began up to `until_step`
     for record in trace.events:
         if isinstance(record.event, ProcessChanged) and record.event.node == node:
-            # A paused process that is then killed stays silent, so its pause counts for as long as it was planned.
             is_killed = (state, record.event.state) == ("paused", "down")
             if state in _FAULT_BY_STATE and is_known:
-                yield state, start_us, FOREVER_US if is_killed else record.event.at_us
+                yield state, start_us, record.event.at_us, is_killed
             state = record.event.state
             start_us = record.event.at_us
             is_known = record.step <= until_step
     if state in _FAULT_BY_STATE and is_known:
-        yield state, start_us, FOREVER_US
+        yield state, start_us, FOREVER_US, False
 
 
 def _list_unconfirmed_stops(faults: list[FaultPeriod], node: NodeId, confirmed: list[Stop]) -> list[Stop]:

@@ -106,6 +106,12 @@ def test_later_fault_behind_a_partition_is_not_named(decoy):
         assert "because a partition (fault #1)" in ask(debugger, topic)
 
 
+@pytest.mark.parametrize("pause", ["for 100ms", "for 60s"])
+def test_leader_that_was_killed_in_a_pause_long_ago_is_not_paused(pause):
+    debugger = debug(f"at 0.5 pause all {pause}", "at 0.55 crash all for 100ms", until="8s")
+    assert " is the leader of term " in ask(debugger, "no leader")
+
+
 def test_heartbeats_handled_with_one_clock_reading_still_lead_to_the_fault():
     whole = debug("at 0.5 isolate n1").run.trace
     trace = RunTrace(whole.protocols)
