@@ -113,6 +113,7 @@ class TableSweep:
         table.remarks += [warning.text for warning in baseline.records.result.warnings if warning.node != exited]
         if table.stop:
             return None
+        table.remarks += _list_redirect_remarks(table.file, baseline)
         table.plan = build_plan(table.file, baseline, self._options.pause_us, self._options.only)
         self.activity = "repeating the run without faults"
         self._on_change(self)
@@ -135,10 +136,8 @@ class TableSweep:
             reason = "; ".join(filter(None, (baseline.reason, hint)))
             return RunVerdict(baseline.verdict, f"without any fault, {reason}")
         work = baseline.records.result.work
-        drivers = {server.node for server in self.table.file.servers if server.is_driver and not server.is_suite}
-        redirect = describe_lasting_redirect(request for request in baseline.requests if request.source in drivers)
-        if doubt := (work and work.doubt) or redirect:  # a shorter cell could end before the application breaks
-            return RunVerdict(Verdict.UNKNOWN, f"without any fault, {doubt}; fix that first")
+        if work and work.doubt:  # a cell is shorter, so it could end before the application breaks
+            return RunVerdict(Verdict.UNKNOWN, f"without any fault, {work.doubt}; fix that first")
         stopped = {stop.node for stop in baseline.records.driver_stops}
         for server in self.table.file.servers:
             if server.is_suite and server.node in stopped:
@@ -236,6 +235,15 @@ class TableSweep:
 
     def _estimate_cost_us(self, cell: Cell) -> Micros:
         return cell.fault.work_us + self._start_cost_us
+
+
+def _list_redirect_remarks(file: ServerFile, baseline: Run) -> list[str]:
+    """This cannot change the verdict: a correct form also redirects each request, once its first ones were invalid."""
+    drivers = {server.node for server in file.servers if server.is_driver and not server.is_suite}
+    redirect = describe_lasting_redirect(request for request in baseline.requests if request.source in drivers)
+    if not redirect:
+        return []
+    return [f"without any fault, {redirect}; if that is an error page, a ✓ does not show that the application works"]
 
 
 def _list_finished_drivers(file: ServerFile, baseline: Run) -> set[str]:

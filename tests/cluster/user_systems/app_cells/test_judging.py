@@ -73,11 +73,12 @@ def test_baseline_that_stops_working_ends_the_table_before_any_cell():
     assert table.results == {}
 
 
-def test_baseline_that_turns_to_a_redirect_ends_the_table_before_any_cell():
+def test_baseline_that_turns_to_a_redirect_gets_a_remark_but_can_pass():
     table = sweep(statuses=[201] * 3 + [302] * 5)
     redirect = "`POST /orders` worked at first, but its last 5 requests were redirected (302 X)"
-    assert table.derive_verdict() == RunVerdict(Verdict.UNKNOWN, f"without any fault, {redirect}; fix that first")
-    assert table.results == {}
+    [remark] = table.remarks
+    assert remark.startswith(f"without any fault, {redirect};")
+    assert table.derive_verdict().kind is Verdict.PASS
 
 
 @pytest.mark.parametrize(
@@ -94,5 +95,6 @@ def test_baseline_that_turns_to_a_redirect_ends_the_table_before_any_cell():
 )
 def test_baseline_that_keeps_working_is_followed_by_every_cell(statuses, source):
     table = sweep(statuses=statuses, source=source)
+    assert table.remarks == []
     assert table.derive_verdict().kind is Verdict.PASS
     assert table.results == dict.fromkeys(table.cells, PASSED)
