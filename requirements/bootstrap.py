@@ -116,7 +116,7 @@ def is_usable(env: Environment, requested_python: str) -> bool:
     # After an upgrade of the system's python3, the interpreter looks for packages in a directory that does not exist.
     probe = (
         "import os, sys, sysconfig; "
-        "sys.exit(sys.version_info < (3, 11) or not os.path.isdir(sysconfig.get_path('purelib')))"
+        "sys.exit(sys.version_info < (3, 15) or not os.path.isdir(sysconfig.get_path('purelib')))"
     )
     return command_succeeds([env.python, "-I", "-c", probe])
 

@@ -100,7 +100,7 @@ _DIAGNOSES = (
     ),
     (
         r"no matching distribution|no wheels|no usable wheels|no compatible|was not found in the",
-        Diagnosis("{package} has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.12", True, True),
+        Diagnosis("{package} has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.15", True, True),
     ),
 )
 

@@ -244,7 +244,7 @@ def test_required_package_without_wheel_fails_the_build(
     installed = without_wheel("colours")
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
     assert (
-        "colours has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.12" in capsys.readouterr().err
+        "colours has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.15" in capsys.readouterr().err
     )
     assert not installed.exists()
     assert not bootstrap.is_ready(env, "")

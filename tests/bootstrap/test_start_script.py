@@ -24,7 +24,7 @@ echo "$0 $*"
 echo "cwd=$PWD path=$PYTHONPATH"
 """
 OLD = """#!/bin/sh
-case "$*" in *print*) echo 'found only 3.9' ;; *) exit 1 ;; esac
+case "$*" in *print*) echo 'found only 3.14' ;; *) exit 1 ;; esac
 """
 
 
@@ -193,8 +193,8 @@ def test_environment_with_missing_interpreter_is_rebuilt(sandbox: Sandbox) -> No
 
 def test_versioned_python_is_used_when_python3_is_too_old(sandbox: Sandbox) -> None:
     sandbox.program("python3", OLD)
-    sandbox.program("python3.12", SUITABLE)
-    assert ran_builder(sandbox.start(), sandbox, python="python3.12")
+    sandbox.program("python3.15", SUITABLE)
+    assert ran_builder(sandbox.start(), sandbox, python="python3.15")
 
 
 def test_faultline_python_selects_the_interpreter(sandbox: Sandbox) -> None:
@@ -247,14 +247,12 @@ def is_error(result: Result, *words: str) -> bool:
 
 
 def test_missing_python_error_says_what_to_install(sandbox: Sandbox) -> None:
-    assert is_error(
-        sandbox.start(), "needs Python 3.11 or newer, but found none", "apt-get install python3", "brew install"
-    )
+    assert is_error(sandbox.start(), "needs Python 3.15 or newer, but found none", "pipx install uv", "brew install")
 
 
 def test_old_python_error_names_the_version(sandbox: Sandbox) -> None:
     sandbox.program("python3", OLD)
-    assert is_error(sandbox.start(), "needs Python 3.11 or newer, but found only 3.9;")
+    assert is_error(sandbox.start(), "needs Python 3.15 or newer, but found only 3.14;")
 
 
 def test_unsuitable_faultline_python_is_rejected(sandbox: Sandbox) -> None:
