@@ -6,8 +6,6 @@ Invariants:
 - The PYTHONPATH of the caller of `./faultline` is searched last, so it can add packages but not shadow any.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys

@@ -15,8 +15,6 @@ change. Their replacements are:
 | `Raft.transfer_target`       | `Raft.state.transfer.target`                |
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.check.models import Value

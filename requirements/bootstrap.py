@@ -11,8 +11,6 @@ Invariants:
 - An optional package (for incidents or speed) without a wheel is skipped and reported once. A required one is an error.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

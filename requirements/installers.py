@@ -6,8 +6,6 @@ Invariants:
 - Every installer checks hashes and builds nothing from source.
 """
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import os

@@ -3,8 +3,6 @@
 It uses only the standard library. Parsing the lock takes 0.2 s, so that happens only when uv or a wheel is missing.
 """
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections.abc import Iterable, Mapping

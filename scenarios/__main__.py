@@ -3,8 +3,6 @@
 The runner reads one `RunRequest` from standard input and replies on standard output (`scenarios.watch.request`).
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -4,8 +4,6 @@ A case changes some of an incident's settings and predicts the verdict from the 
 lock TTL must still fail, because a pause can exceed any TTL.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from scenarios.spec.model import Variant

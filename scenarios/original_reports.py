@@ -4,8 +4,6 @@ An original report is the short description of a failure on which an incident is
 refers to this text, not to a random seed. Each incident spec repeats its report verbatim, and a test compares the two.
 """
 
-from __future__ import annotations
-
 import tomllib
 from functools import cache
 from pathlib import Path

@@ -12,8 +12,6 @@ identifies one of the run's faults.
 Invariant: a process that loses its connection to the runner writes no more records and exits.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

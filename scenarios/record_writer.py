@@ -8,8 +8,6 @@ Invariants:
 - Each ledger line holds the SHA-256 of the previous one, so a changed, removed or reordered line is detected.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import time

@@ -3,8 +3,6 @@
 Validation imports the modules and generates one workload, so it runs the incident's code. It starts no process.
 """
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping

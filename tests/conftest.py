@@ -1,7 +1,5 @@
 """Shared test configuration: tier selection (see `tests.tiers`), worker scheduling and Hypothesis settings."""
 
-from __future__ import annotations
-
 import gc
 import os
 import socket

@@ -4,8 +4,6 @@ A test's CPU time covers its worker and the descendants that were waited for. Th
 server and the programs in it. Only `--save-costs` looks for those, because the search itself takes CPU time.
 """
 
-from __future__ import annotations
-
 import csv
 import os
 import threading

@@ -4,8 +4,6 @@ A test's *stage* says how much it depends on real time. The tests of a *group* s
 or an incident's runs.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from functools import cache
 from typing import NamedTuple

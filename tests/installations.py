@@ -3,8 +3,6 @@
 All workers of a session share the wheel and the installations, which are kept in the `shared_path` fixture's directory.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

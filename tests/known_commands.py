@@ -1,7 +1,5 @@
 """Scripts for three nodes that must have the same outcomes and exit code in `live` and in `sim`."""
 
-from __future__ import annotations
-
 # name -> (exit code, lines with their outcomes). "|" separates outcomes that depend on the first election.
 KNOWN_COMMANDS = {
     "needless": (

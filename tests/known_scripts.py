@@ -5,8 +5,6 @@ expectation. In a steady condition a statement is either always true or always f
 same outcome for any window.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from itertools import product
 from typing import NamedTuple

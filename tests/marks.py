@@ -1,7 +1,5 @@
 """Marks that several test modules share, and shortcuts for `pytest.param` that mark only some cases of a test."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 import pytest

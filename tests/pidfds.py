@@ -1,7 +1,5 @@
 """Opens pidfds. Portable builds of Python, such as conda-forge's, have no `os.pidfd_open`."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 

@@ -4,8 +4,6 @@ A test whose program is missing is skipped, with advice on what to install. With
 which `.ci/run` sets, it fails instead.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import re

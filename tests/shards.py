@@ -3,8 +3,6 @@
 Invariant: the division depends only on the collected tests, so separate machines agree on it.
 """
 
-from __future__ import annotations
-
 import argparse
 import datetime as dt
 import re

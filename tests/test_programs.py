@@ -1,7 +1,5 @@
 """A missing program skips a test on a user's machine, and fails it in CI."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Markers decide which tests each command line runs."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Turns the command line into a marker expression for pytest's `-m`. `pyproject.toml` describes the markers."""
 
-from __future__ import annotations
-
 import pytest
 
 DEFAULT = "smoke or not (exhaustive or processes or slow)"

@@ -10,8 +10,6 @@ Invariants:
 - A group stays on one worker, unless another worker has nothing else to do.
 """
 
-from __future__ import annotations
-
 import fcntl
 import importlib
 import json

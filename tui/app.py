@@ -7,8 +7,6 @@ Invariants:
 - Only visible panes are computed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -6,8 +6,6 @@ Invariants:
   example, `1,500s` could mean `1.5s` or `1500s`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Iterable
 from typing import Any

@@ -7,8 +7,6 @@ Each mode keeps its own selections in a subclass of `ModeState`. For example, `u
 the lab's selected node.
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple, TypeVar
 
 import msgspec

@@ -14,8 +14,6 @@ Invariants:
   package in every run to load faultline's pytest plugin.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """What `Lab` and `SyncLab` share: the options, the state that the engine reports, and the requests to the engine."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import warnings

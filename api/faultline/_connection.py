@@ -10,8 +10,6 @@ Invariants:
 - The engine exits when the connection is closed or this process ends.
 """
 
-from __future__ import annotations
-
 import atexit
 import itertools
 import json

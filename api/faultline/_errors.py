@@ -1,7 +1,5 @@
 """The exceptions of the Python API. All derive from `FaultlineError`."""
 
-from __future__ import annotations
-
 
 def is_deliberate(caught: object) -> bool:
     """Return whether `caught`, a pytest `ExceptionInfo`, holds a `FaultlineError`.

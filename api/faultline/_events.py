@@ -4,8 +4,6 @@ Invariant: these classes are stable. A later release may add classes and append 
 ones. The telemetry events from which they are translated have no such guarantee.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Iterable, Iterator

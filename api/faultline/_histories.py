@@ -1,7 +1,5 @@
 """`check`: checks a client history for consistency anomalies, like `faultline check`."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """`run_incident`: runs an incident on real processes, like `faultline run`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """`Lab`: a real local cluster that asynchronous code controls."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from concurrent import futures
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """The report of a finished lab (a local cluster under test): its check results, violations and operation counts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

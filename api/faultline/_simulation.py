@@ -1,7 +1,5 @@
 """`simulate`: runs the built-in cluster, a user's program or real servers in the simulator, like `faultline sim`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`SyncLab`: a real local cluster that blocking code controls."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress

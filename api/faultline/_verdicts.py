@@ -1,7 +1,5 @@
 """The verdict that all reports of the Python API share."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal

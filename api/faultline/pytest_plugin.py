@@ -10,8 +10,6 @@ Invariants:
 - Any other fixture of the same name takes precedence.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import shlex
@@ -263,7 +261,7 @@ def pytest_runtest_call(item: pytest.Item) -> None:
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)  # outermost, to see the outcome after `xfail` has been applied
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any]:
     outcome = yield
     test = item.stash.get(_TEST_LABS, None)
     if test is not None:

@@ -4,8 +4,6 @@ The last acknowledged number of a slot covers all earlier ones. A slot has lost 
 number. A higher number is not a loss: it comes from a write that took effect but was never acknowledged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -12,8 +12,6 @@ These are the figures of the reports' `unavailable_*` fields, which include the 
 person reads comes from `outages`, which tells those gaps from real outages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

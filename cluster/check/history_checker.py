@@ -7,8 +7,6 @@ depth-first search. The checkers therefore run round-robin, a few steps at a tim
 obvious violation on another key.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
 

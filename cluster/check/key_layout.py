@@ -9,8 +9,6 @@ Invariant: a history has one layout. An invocation in another layout is rejected
 as an operation on a different key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, NoReturn
 

@@ -11,8 +11,6 @@ Invariants:
 - Both the memory per key and the number of keys are bounded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.check.register.bounds import Bounds

@@ -4,8 +4,6 @@ A value is text in EDN, Jepsen's data notation, or None if the key is absent. Th
 therefore different values. An append extends a string or a list: appending `[3]` turns `[1 2]` into `[1 2 3]`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from cluster.check.formats.entry import Malformed

@@ -1,7 +1,5 @@
 """Checks exactly-once execution: every expected key, such as an order ID, must have exactly one side effect."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import TypeVar

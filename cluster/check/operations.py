@@ -10,8 +10,6 @@ Invariant: a process has at most one pending operation, and every completion has
 `Malformed`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from copy import copy

@@ -10,8 +10,6 @@ the gap is part of a slow period. A gap is therefore *undecided* until the next 
 Invariant: the totals never decrease, and no time is both slow and an outage.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Runs an `OutageMeter` over the history of a lab, whose clients can die or be reset, and builds `ServiceReport`s."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 A *check* tests one property of a run, such as linearizability or a Raft invariant.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

@@ -12,8 +12,6 @@ Invariants:
   resumes them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import mmap
 from contextlib import suppress

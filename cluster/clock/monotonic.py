@@ -4,8 +4,6 @@ It keeps running while the user freezes the whole cluster. For a clock that stop
 Protocol code, which does no I/O, uses `cluster.core.clock` instead.
 """
 
-from __future__ import annotations
-
 import time
 
 from cluster.core.types import Micros

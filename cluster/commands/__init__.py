@@ -11,8 +11,6 @@ A command's first word is its *verb*. A *target* is what it acts on: a node, or 
 file of timed commands.
 """
 
-from __future__ import annotations
-
 from cluster.commands.completion import complete
 from cluster.commands.grammar import parse
 from cluster.commands.loss_warnings import predict_loss_warning

@@ -6,8 +6,6 @@ Invariants:
 - A resolved command names concrete nodes, so its text records exactly what a fault affected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Self
 

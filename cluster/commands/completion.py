@@ -8,8 +8,6 @@ Invariant: every completion is a valid command or the prefix of one, and none is
 
 # allow-file(prose): parses typed commands
 
-from __future__ import annotations
-
 import re
 
 from cluster.commands.dialect import LAB, Dialect

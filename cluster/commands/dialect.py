@@ -12,8 +12,6 @@ lab:
 The parser in `grammar` also uses the dialect to decide which verbs are available.
 """
 
-from __future__ import annotations
-
 import enum
 import re
 from collections.abc import Callable, Mapping

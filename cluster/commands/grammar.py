@@ -12,8 +12,6 @@ Invariants:
 - Invalid input raises a one-line `UsageError`. A syntax error gives the column and what was expected.
 """
 
-from __future__ import annotations
-
 from typing import cast
 
 from cluster.commands.dialect import LAB, Dialect, LabKind

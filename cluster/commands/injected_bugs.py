@@ -3,8 +3,6 @@
 Invariant: every injectable bug is listed, and all of its commands parse.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS

@@ -5,8 +5,6 @@ A link is written as `n1 > n2`.
 A missing or surplus word raises `UsageError` with its column.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TypeVar
 

@@ -4,8 +4,6 @@ The prediction uses only a `Roster`, a snapshot of the cluster's nodes, roles an
 targets a random node, so the prediction tries every possible choice.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.commands import model

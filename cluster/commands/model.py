@@ -3,8 +3,6 @@
 Each command type is declared in `cluster.commands.verbs`, and re-exported here.
 """
 
-from __future__ import annotations
-
 from cluster.commands.targets import Links, Targets
 from cluster.commands.verbs.data import Get, Put, Workload
 from cluster.commands.verbs.debugging import Messages

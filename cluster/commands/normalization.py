@@ -5,8 +5,6 @@ Invariants:
 - Only unambiguous spellings are normalized. Ambiguous input is left for the parser to reject.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

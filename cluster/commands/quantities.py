@@ -8,8 +8,6 @@ Invariant: parsing a formatted value returns exactly that value.
 
 # allow-file(prose): parses typed units, such as "per second"
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 

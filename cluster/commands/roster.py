@@ -4,8 +4,6 @@ The meaning of `leader` changes as the cluster does, but the same roster always 
 random target `any`, whose random number is part of the roster (`Roster.draw`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable
 
 import msgspec

@@ -12,8 +12,6 @@ Invariants:
   exist in the lab or be added by a line of the script.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import re

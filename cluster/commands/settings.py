@@ -8,8 +8,6 @@ Invariants:
 - A setting may inject a bug, but can never prevent a process from starting.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable
 

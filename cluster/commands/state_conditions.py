@@ -10,8 +10,6 @@
 Field names and values are compared without regard to case.
 """
 
-from __future__ import annotations
-
 import operator
 import re
 from collections.abc import Collection, Mapping

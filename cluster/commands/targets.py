@@ -3,8 +3,6 @@
 An *endpoint* is one end of a link: a node, or in a lab of servers also `CLIENT` or one proxied port ("n1.peer").
 """
 
-from __future__ import annotations
-
 import re
 
 import msgspec

@@ -4,8 +4,6 @@ For example, `tune acceptable-pause 500ms` changes a parameter on running nodes,
 changes it at startup. Help and error messages call a parameter a FIELD.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.commands.normalization import match_name

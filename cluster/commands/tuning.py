@@ -6,8 +6,6 @@ A user changes a parameter with the `tune` command, or with the `--set` option a
 Invariant: an unknown parameter or an invalid value is rejected, with the valid choices, before anything changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

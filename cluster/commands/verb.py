@@ -3,8 +3,6 @@
 Parsing, help, completion and dialogs derive from it, and so do a fault's glyph, legend entry, narration and menu entry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Literal, NamedTuple
 

@@ -5,8 +5,6 @@ Invariants:
 - Control characters are rejected, because commands appear in logs and in other users' terminals.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Callable, Iterable

@@ -11,8 +11,6 @@ a current name.
 An *adapter* is a wrapper that implements an old signature or behaviour with the current code.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from functools import partial

@@ -6,8 +6,6 @@ moved since then. The index groups the entries by the module that defines it tod
 add the old names when that module is imported.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import defaultdict

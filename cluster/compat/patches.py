@@ -5,8 +5,6 @@ each class and function when its module is imported. `cluster.compat.index` list
 from `cluster.compat.table`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from enum import EnumType
 from functools import wraps

@@ -8,8 +8,6 @@ If the parameters of a function or class have changed too, the result is an adap
 parameters have changed.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from functools import cache, wraps

@@ -6,8 +6,6 @@ comparisons and `isinstance`, it behaves like the current class. Code that passe
 must first convert it with `patches.to_current`.
 """
 
-from __future__ import annotations
-
 import inspect
 from typing import Any
 

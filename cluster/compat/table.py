@@ -15,8 +15,6 @@ The table cannot express these changes:
 Renaming a method's keyword adds a function call to every call of that method, so measure it on a hot path.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 

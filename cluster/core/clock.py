@@ -9,8 +9,6 @@ Invariant: protocol time never decreases or stops, like a monotonic system clock
 not affect timers. It shows only in `NodeClock.offset_us`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.types import Micros

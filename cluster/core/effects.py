@@ -5,8 +5,6 @@ reference cycles, so they opt out of garbage collector tracking (`gc=False`). Th
 in recordings and enter the simulator's trace hash, so they must not change.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.detect.events import ShadowConvicted as ShadowConvicted

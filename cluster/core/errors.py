@@ -5,8 +5,6 @@ may have taken effect, or may do so later. A client must record that as unknown 
 failure makes the history invalid.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

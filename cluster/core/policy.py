@@ -4,8 +4,6 @@ Each injected bug is a policy field whose default is the correct behaviour. Prot
 never on the name of a scenario. When you add a setting, state which failure it prevents.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import APPEND_ENTRIES_MAX, MS, Micros

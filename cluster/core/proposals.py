@@ -3,8 +3,6 @@
 A waiting client is identified by its request's *token*, the number with which the runtime routes the reply.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Sequence
 

@@ -10,8 +10,6 @@ Invariants:
 - The component state machines never call each other. Only this module passes data between them.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any

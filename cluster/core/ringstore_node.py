@@ -9,8 +9,6 @@ A node can start with a shadow round. It neither serves requests nor gossips unt
 Invariant: after a process pause, the failure detector is notified before any input that was queued during the pause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 

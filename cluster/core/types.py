@@ -4,8 +4,6 @@ Nodes are identified only by their names: `n1`, `n2` and so on. Time is in integ
 a time end in `_us`. Only user input and display use milliseconds or seconds.
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from functools import lru_cache

@@ -4,8 +4,6 @@ Any line that is not a debugger command is parsed as a *lab command*: one that o
 such as `crash n3`. A syntax error raises `UsageError` with the column and what was expected there.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Final

@@ -4,8 +4,6 @@ A simulated run computes its steps on demand, and can be forked into branches. A
 steps recorded so far.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 

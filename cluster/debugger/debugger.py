@@ -7,8 +7,6 @@ pattern `role leader`, and `why` then lists its causes. In commands, `877` is st
 Subclasses add the commands that change a run, for example by forking a simulated run into alternative branches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar, Final, Generic, TypeVar
 

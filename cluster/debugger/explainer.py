@@ -8,8 +8,6 @@ the explainer in the trace's `ProtocolSet`. `tests/cluster/debugger/test_other_p
 `tests/cluster/debugger/`, which compares every field with the real state of a rerun.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar, Protocol
 

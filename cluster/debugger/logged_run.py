@@ -3,8 +3,6 @@
 Unlike a simulation, a lab or a recording offers only the events that were logged so far.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 

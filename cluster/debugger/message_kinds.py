@@ -1,7 +1,5 @@
 """`MessageKind`: declares a protocol's message type to the debugger, and how prominently it is displayed."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 import msgspec

@@ -3,8 +3,6 @@
 Each protocol supplies an `Explainer`, a plug-in that declares its messages and state and explains its behaviour.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Builds the story of a failure from its proof, the causes that reruns found, and the likeliest other causes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from operator import attrgetter

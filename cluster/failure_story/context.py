@@ -1,7 +1,5 @@
 """`Context`: replays a run's events, and describes its faults, exits and restarts in sentences."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The results of the experiments on a failing run of a user's program, as its repro stores them."""
 
-from __future__ import annotations
-
 from typing import Final, Literal
 
 import msgspec

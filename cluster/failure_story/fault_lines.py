@@ -1,7 +1,5 @@
 """Writes a story's lines about its faults, the data that they destroyed, and the causes that reruns found."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import combinations
 from operator import attrgetter

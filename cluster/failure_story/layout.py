@@ -1,7 +1,5 @@
 """Formats the story of a failure as lines of text."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 

@@ -5,8 +5,6 @@ These formats are frozen, and nothing else in this package parses text that faul
 
 # allow-file(prose): maps the text of released recordings to codes
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """Selects the milestones that a story shows: the rare states through which the accused server went."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Finds the writes that failed the write durability check, for the story, the debugger's evidence and the page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import takewhile
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The types of a failure's story. Their texts have the servers' names, and no control characters."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Describes a violation that is about a process: it has exited, or is still starting. The texts still have node IDs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.types import NodeId

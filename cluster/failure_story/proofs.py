@@ -1,7 +1,5 @@
 """Describes a violation: its headline, and the operations or states that prove it. The texts still have node IDs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby, takewhile
 from typing import Final

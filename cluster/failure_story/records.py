@@ -1,7 +1,5 @@
 """`StoryRecords`: what the story of a failure needs from a run."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Writes the remarks below a story: what it leaves out, and what the reruns have shown."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

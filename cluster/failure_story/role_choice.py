@@ -1,7 +1,5 @@
 """Chooses the role changes that a story shows."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import attrgetter
 

@@ -1,7 +1,5 @@
 """`Roles`: follows the nodes' roles, from their state lines or else from probes and messages, and describes them."""
 
-from __future__ import annotations
-
 from textwrap import shorten
 
 from cluster.core.types import NodeId, Role

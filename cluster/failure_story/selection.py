@@ -3,8 +3,6 @@
 An application's check names neither, so `applications.selection` chooses differently.
 """
 
-from __future__ import annotations
-
 from operator import attrgetter
 
 from msgspec.structs import replace

@@ -13,8 +13,6 @@ For example, n1 acknowledges a write at 3 s, and the final reads miss it at 20 s
 A rating only chooses the lines of a story. It takes a rerun to establish a cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from enum import IntEnum, auto

@@ -1,7 +1,5 @@
 """The bandwidth limiter behind the `throttle` fault, for messages and for byte streams. Does no I/O."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from cluster.core.types import MS, SECOND, Micros

@@ -4,8 +4,6 @@ A link fault takes effect when it drops, delays or duplicates a message to a nod
 effect at the node's first write, and a clock fault when the node runs. Pauses and crashes always take effect.
 """
 
-from __future__ import annotations
-
 from cluster.commands import model
 from cluster.core.types import Micros, NodeId
 from cluster.faults.fault_table import ActiveFault, FaultTable

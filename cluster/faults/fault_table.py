@@ -11,8 +11,6 @@ Invariants:
 - A crash ends the node's pause faults, because the node restarts as a new process, which is not paused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

@@ -5,8 +5,6 @@ Invariants:
 - A partition is enforced at both ends, so data in kernel buffers cannot cross it. Other faults apply at the sender.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterable
 from functools import lru_cache

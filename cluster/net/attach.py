@@ -4,8 +4,6 @@ Labs, incident runs and drills each have such a server. The base class accepts c
 and disconnects them. Each subclass defines its own messages and its policy for a client that reads slowly.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable

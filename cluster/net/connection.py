@@ -5,8 +5,6 @@ Invariants:
 - `ended` is called exactly once, however the connection ended.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar, cast

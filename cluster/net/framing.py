@@ -5,8 +5,6 @@ A frame is the body's length as 4 big-endian bytes, followed by a msgpack body.
 Invariant: input is untrusted. Malformed or oversized data raises `ProtocolError` and no other exception.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable
 from typing import Any, Final, Generic, TypeVar

@@ -1,7 +1,5 @@
 """A minimal HTTP/1.1 client for servers on the loopback interface. It has no TLS and follows no redirects."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator
@@ -61,7 +59,7 @@ def _translate_errors() -> Iterator[None]:
         yield
     except asyncio.IncompleteReadError:
         raise ConnectionResetError("connection closed by the server") from None
-    except (ValueError, asyncio.LimitOverrunError):
+    except ValueError, asyncio.LimitOverrunError:
         raise InvalidResponse("the response is not valid HTTP") from None
 
 

@@ -1,7 +1,5 @@
 """A TCP connection to a server, by default on the loopback interface, for probes and workload clients."""
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.server_file.addresses import LOOPBACK

@@ -13,8 +13,6 @@ Invariants:
 - Equal messages encode to equal bytes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Runs a server under another account when faultline runs as root, which PostgreSQL and others require."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import stat

@@ -5,8 +5,6 @@ Invariants:
 - The helper has its own session and ignores terminal signals, because it must briefly outlive the owner.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

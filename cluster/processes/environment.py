@@ -1,7 +1,5 @@
 """Keeps the user's environment variables from affecting the servers that a run starts, or connections to them."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 from collections.abc import Sequence

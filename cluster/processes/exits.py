@@ -5,8 +5,6 @@ Invariants:
 - If a process was killed from outside, its last log lines are kept but not presented as the cause.
 """
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

@@ -8,8 +8,6 @@ Invariants:
 - A startup failure is reported in one line: the process's last error message, or a timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from typing import IO

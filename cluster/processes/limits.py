@@ -5,8 +5,6 @@ any process starts, and its error names the `ulimit` command to run. `describe_l
 limit that is hit later.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import resource

@@ -7,8 +7,6 @@ Invariants:
 - Reports of state changes (`zygote.Report`) arrive in the order in which the kernel delivered them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

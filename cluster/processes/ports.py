@@ -5,8 +5,6 @@ Each lab takes its ports from its own *block* of consecutive ports. For example,
 user takes the same block. The kernel releases the lock when the lab exits, even after a crash.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Iterable

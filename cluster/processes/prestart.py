@@ -7,8 +7,6 @@ Invariants:
 - A subprocess that is never claimed with `take` is killed when this process exits.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import subprocess

@@ -8,8 +8,6 @@ Invariants:
 - The lab's supervisor process locks the directory's `pid` file while it runs. A directory without that lock is stale.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import secrets

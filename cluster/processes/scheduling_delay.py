@@ -1,7 +1,5 @@
 """Measures the *scheduling delay* of a lab's process: how late its event loop wakes up from a sleep."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import time

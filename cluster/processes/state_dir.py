@@ -1,7 +1,5 @@
 """Locates the user's state directory, and creates it if it is missing."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from contextlib import suppress

@@ -12,8 +12,6 @@ Invariants:
 - When the channel closes, the zygote kills all children, including stopped ones, and exits.
 """
 
-from __future__ import annotations
-
 import gc
 import importlib
 import os
@@ -204,7 +202,7 @@ class _Zygote:
                     self._reap()
                 if self._channel.fileno() in ready and not self._handle_requests():
                     return
-        except (OSError, ProtocolError):
+        except OSError, ProtocolError:
             traceback.print_exc()  # the owner is gone or sent a malformed request
         finally:
             self._kill_all()
@@ -359,7 +357,7 @@ def _run_entry(entry: str, payload: bytes) -> int:
     module, _, function = entry.partition(":")
     try:
         run = getattr(importlib.import_module(module), function)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         traceback.print_exc()
         return EXIT_NOT_FOUND
     try:

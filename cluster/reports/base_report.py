@@ -4,8 +4,6 @@ A report is decided before it is printed. The text output and the Python API rea
 returns the JSON report, with the released keys and words, which is only for output.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.reports.skips import RunWarning

@@ -1,7 +1,5 @@
 """A list for reports that keeps its first entries and counts all of them."""
 
-from __future__ import annotations
-
 from typing import Generic, TypeVar
 
 Item = TypeVar("Item")

@@ -7,8 +7,6 @@ A metric that was not measured is `None`, never zero. A list that grows too long
 `totals` key has the full count, and its `truncated` key has the number of omitted entries.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import Any, NamedTuple, Self

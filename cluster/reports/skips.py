@@ -3,8 +3,6 @@
 A run with skips tested less than the user asked for. Skips are reported as warnings, and never change the verdict.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Final
 

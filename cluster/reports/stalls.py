@@ -6,8 +6,6 @@ timing bound, or a vacuous or unknown result.
 Invariant: a stall changes no verdict, and explains no violation other than of an expectation or of availability.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Every change of the settings, for example by the `tune` command, starts a *perio
 two kinds of suspicion: *false suspicions* of healthy nodes, and *detections* of real outages, with their latency.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

@@ -3,8 +3,6 @@
 Such a check keeps the state "ok" and does not change the verdict, but no report may show it as passed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -6,8 +6,6 @@ script of timed commands, it also depends on the result of each line.
 A run is *vacuous* if it proves nothing even though no check failed, for example because no operation succeeded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Self
 

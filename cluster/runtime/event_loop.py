@@ -1,7 +1,5 @@
 """Selects the fastest event loop that is installed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

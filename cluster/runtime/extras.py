@@ -4,8 +4,6 @@ Invariant: an install command never fetches `faultline` by name from a package i
 that name on PyPI. The command names either the missing packages or the URL that faultline was installed from.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import re

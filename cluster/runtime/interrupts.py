@@ -1,7 +1,5 @@
 """Makes sure that an interrupt stops a sweep, whichever code it arrives in."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

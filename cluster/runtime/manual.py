@@ -1,7 +1,5 @@
 """Locates the pages of the manual that messages and `--help` refer to."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 _ROOT = Path(__file__).parents[2]

@@ -8,8 +8,6 @@ Invariants:
   Python version disables all of them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import importlib.util
 import os
@@ -129,7 +127,7 @@ def inspect_build(folder: Path, sources: Path) -> tuple[str, dict[str, Path]]:
     """
     try:
         lines = [line.split(" ") for line in (folder / MANIFEST).read_text(encoding="utf-8").splitlines()]
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return NONE, {}
     digests = {line[1]: line[2] for line in lines if line[0] == "source" and len(line) == 3}
     files = {line[1]: folder / line[2] for line in lines if line[0] == "module" and len(line) == 3}

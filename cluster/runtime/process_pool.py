@@ -3,8 +3,6 @@
 Invariant: no worker outlives the pool's `with` block or the parent process, even after Ctrl-C or `kill -9`.
 """
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import os

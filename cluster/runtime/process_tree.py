@@ -12,8 +12,6 @@ Invariants:
 - No PID is kept between calls, and a process is signalled only if its start time shows that its PID was not reused.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import time
@@ -108,7 +106,7 @@ def kill_remaining(leader: int) -> bool:
 def _signal_group(leader: int, signum: int) -> None:
     try:
         os.killpg(leader, signum)
-    except (ProcessLookupError, PermissionError):  # it has left its group; macOS reports EPERM for a group of zombies
+    except ProcessLookupError, PermissionError:  # it has left its group; macOS reports EPERM for a group of zombies
         with suppress(ProcessLookupError, PermissionError):
             os.kill(leader, signum)
 

@@ -6,8 +6,6 @@ Invariants:
 - The reason for a lost write is kept, so that the caller can report it.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import select

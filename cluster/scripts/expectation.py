@@ -12,8 +12,6 @@ file does not say which, the workload's writes decide. Until they do, the leader
 `leader` nor `no leader`.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.commands.model import Expect

@@ -13,8 +13,6 @@ The runtimes emit the events of one moment in slightly different orders. Saved r
 subclass keeps its own.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 

@@ -8,8 +8,6 @@ another node.
 `leader`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence, Sized
 
 from msgspec.structs import replace

@@ -9,8 +9,6 @@ outcome is the first of these that applies:
 3. The unsuccessful outcome that comes first in `_OUTCOME_PRECEDENCE`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any
 

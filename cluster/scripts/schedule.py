@@ -4,8 +4,6 @@ Two script commands take time. `expect` watches a condition for up to a time lim
 either indefinitely or for the duration in its `for` clause.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import repeat

@@ -1,7 +1,5 @@
 """Derives the verdict of a run from its script results and its checks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.commands import display_command

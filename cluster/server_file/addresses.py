@@ -1,7 +1,5 @@
 """Parses the addresses of servers. No function here resolves a name or opens a connection."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from typing import Final

@@ -3,8 +3,6 @@
 Invariant: only the name, host and port of an argument appear in a result or an error. The rest may hold a password.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

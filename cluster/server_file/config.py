@@ -12,8 +12,6 @@ Invariants of a parsed file:
 - The files that are created for a server (its `file` table) are inside its data directory.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The error for an invalid key in a server file."""
 
-from __future__ import annotations
-
 from cluster.core.errors import UsageError
 from cluster.text.escaping import escape_line
 

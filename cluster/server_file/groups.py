@@ -3,8 +3,6 @@
 A table can inherit keys from another one with `extends`, or from a `preset`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 from graphlib import CycleError, TopologicalSorter

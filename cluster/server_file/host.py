@@ -1,7 +1,5 @@
 """The parts of a server file's meaning that depend on this machine. The parser itself reads nothing."""
 
-from __future__ import annotations
-
 import glob
 import os
 import re

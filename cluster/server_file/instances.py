@@ -4,8 +4,6 @@ The servers of a group are its *instances*. For example, `[server.etcd]` with `c
 and etcd3.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from typing import Final

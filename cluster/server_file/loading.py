@@ -1,7 +1,5 @@
 """Reads a server file from disk or builds one from addresses, and checks that its programs are installed."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import shlex

@@ -2,8 +2,6 @@
 
 # allow-file(prose): finds secrets in the output of other programs
 
-from __future__ import annotations
-
 import re
 
 from cluster.server_file.passwords import MASK

@@ -6,8 +6,6 @@ After parsing, strings may still contain placeholders, such as `{data}` for the 
 (`placeholders.expand_servers`) returns the same structs with the placeholders replaced.
 """
 
-from __future__ import annotations
-
 from typing import Final, Literal
 
 import msgspec

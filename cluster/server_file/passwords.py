@@ -11,8 +11,6 @@ also occurs by chance. Masking it there would garble the text, and reveal the pa
 
 # allow-file(prose): finds passwords in the commands and output of other programs
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -7,8 +7,6 @@ the regular expression `a{2,3}`, are literal, and `{{name}}` stands for the text
 Invariant: substituted values are never expanded again.
 """
 
-from __future__ import annotations
-
 import difflib
 import itertools
 import re

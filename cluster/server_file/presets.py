@@ -4,8 +4,6 @@ Each is a single server that loses no acknowledged write, even in a power loss, 
 application. None has a `client`, so no workload runs.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Parses a server's `ready`, `role` and `members` tables."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.server_file.errors import quote

@@ -2,8 +2,6 @@
 
 # allow-file(prose): matches the formats of secrets
 
-from __future__ import annotations
-
 import re
 
 from cluster.server_file.passwords import MASK, mask_credentials

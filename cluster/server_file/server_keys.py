@@ -1,7 +1,5 @@
 """Parses the keys of one `[server.NAME]` or `[setup.NAME]` table."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final

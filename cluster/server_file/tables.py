@@ -1,7 +1,5 @@
 """The keys of a server file and their types. docs/reference/server-files.md describes what they mean."""
 
-from __future__ import annotations
-
 import msgspec
 
 Word = str | int  # a value that is passed to a program, such as one command-line argument

@@ -5,8 +5,6 @@ setting, as in `idempotency_key = "true"` or `QUEUE_KEY = "jobs:pending"`. Maski
 request and log line that has them, so a value that reads like a setting is no token.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Validates the templates of a server file by expanding them with dummy ports and directories."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Parses the choices and timeouts that occur in several tables of a server file."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from cluster.commands.quantities import parse_duration

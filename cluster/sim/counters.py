@@ -1,7 +1,5 @@
 """Counters of the faults, protocol events and client operations that a simulated run exercised."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.commands.verbs import BY_STORED_NAME

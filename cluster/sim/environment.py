@@ -4,8 +4,6 @@ The conditions vary by seed because a few faults on a fast network find differen
 ("swarm testing", Groce et al. 2012).
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.commands.verbs import CLOCK_FAULTS

@@ -4,8 +4,6 @@ Python guarantees a stable sequence only for `random.Random.random()`. Everythin
 arithmetic that IEEE 754 defines exactly. Logarithms are avoided because their results depend on the platform.
 """
 
-from __future__ import annotations
-
 import hashlib
 import random
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ For example, `run(Setup(seed=7))` simulates five nodes under the faults that see
 violation, if any. The outcome depends only on the setup, so `Outcome.setup` is enough to reproduce it.
 """
 
-from __future__ import annotations
-
 from copy import copy
 
 import msgspec

@@ -3,8 +3,6 @@
 Some options and script lines change more than they name. `describe_implied_settings` lists those changes for the user.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.commands import display_command, model

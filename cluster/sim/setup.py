@@ -3,8 +3,6 @@
 For example, `Setup(seed=7, fault_kinds=("crash",))` simulates five nodes under the crashes that seed 7 generates.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.commands.dialect import LabKind

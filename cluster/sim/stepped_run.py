@@ -10,8 +10,6 @@ Invariants:
 - An override is applied just before its step, even if that is the first step of recovery.
 """
 
-from __future__ import annotations
-
 import gc
 from collections import deque
 from collections.abc import Iterable, Iterator

@@ -4,8 +4,6 @@ The protocol core is a pure function of its inputs and their times, so equal has
 encoded in batches and then discarded, which bounds memory. A record must therefore not change after it is added.
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import Any
 

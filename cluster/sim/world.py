@@ -5,8 +5,6 @@ after the link's latency. A step advances the clock to the earliest callback and
 run in the order in which they were scheduled.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from heapq import heappop, heappush
 from typing import Any

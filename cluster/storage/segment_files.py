@@ -8,8 +8,6 @@ segment, raises `CorruptLog`. A file from a later release raises `NewerFormat`, 
 calls block.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

@@ -11,8 +11,6 @@ Invariants:
 - A damaged snapshot is an error. An older one cannot replace it, because the log between the two has been deleted.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import zlib

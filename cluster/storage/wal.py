@@ -9,8 +9,6 @@ header and a msgpack body.
 `wal_writer` encodes records, and `wal_replay` rebuilds the state from them.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import Iterator

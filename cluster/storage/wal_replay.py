@@ -4,8 +4,6 @@ A torn write is expected, and the log then ends just before it. Any other invali
 `CorruptLog`. A parameter named `path` is used only in error messages.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.storage.wal import (
@@ -210,7 +208,7 @@ def last_entry_after(data: bytes, offset: int) -> int:
     """Return the highest entry index in the valid records after the damage at `offset`, or 0."""
     try:
         salt = decode_header(data, "").salt
-    except (CorruptLog, NewerFormat):
+    except CorruptLog, NewerFormat:
         return 0
     newest = 0
     for record in iter_records_after(data, offset, salt):

@@ -4,8 +4,6 @@ Every segment after the first starts with an `Origin` record, which summarizes t
 state, and the index and term of the last entry.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator, Sequence
 from operator import attrgetter

@@ -11,8 +11,6 @@ Invariants:
 - On any exit, the run directory is removed and no child process remains.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import resource

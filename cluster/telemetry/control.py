@@ -7,8 +7,6 @@ A message's `tag` identifies its type on the wire. Tags stay fixed for compatibi
 name. A `request` field is a number that matches a response to its request.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import asdict, replace
 

@@ -13,8 +13,6 @@ Invariants:
   `exported_names`, and a field's old name in `msgspec.field(name=...)`.
 """
 
-from __future__ import annotations
-
 from cluster.telemetry.event_types.exits import UnexpectedExit as UnexpectedExit
 from cluster.telemetry.event_types.node_events import ClockGap as ClockGap
 from cluster.telemetry.event_types.node_events import DigestReported as DigestReported

@@ -10,8 +10,6 @@ Invariants:
 - Every collection has a size limit. Most of the limits are defined in `cluster.telemetry.view`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

@@ -6,8 +6,6 @@ Invariants:
 - A membership change is done when it is committed. If a leader change discards it, it is sent to the new leader.
 """
 
-from __future__ import annotations
-
 from cluster.commands import model
 from cluster.core.raft.membership import Membership
 from cluster.core.types import MS, SECOND, Micros, NodeId

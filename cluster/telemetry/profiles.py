@@ -7,8 +7,6 @@ Invariants:
 - Each node's periodic work decreases as the lab grows, so that 50 nodes fit on two cores.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy

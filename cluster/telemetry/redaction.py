@@ -5,8 +5,6 @@ Invariants:
 - Different values stay different, so a masked history has the same verdict.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """How often the nodes of a cluster report their state. The supervisor and the UI use the same interval."""
 
-from __future__ import annotations
-
 from cluster.core.types import MS, Micros
 
 # With more nodes than this, each node does its periodic work, such as state reports, less often.

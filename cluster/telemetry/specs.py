@@ -6,8 +6,6 @@ supervisor passes a `NodeSpec` to each node, and a `WorkloadSpec` to each worklo
 Where a field has `name=`, that name appears only in the serialized form. Python code uses the attribute name.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.policy import ClientPolicy, Policy

@@ -4,8 +4,6 @@ Logic compares the enum. A verdict becomes a word only in the output, where each
 released. Two public types store their words instead: `HistoryResult`, and the `Outcome` of an incident.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum, StrEnum
 
 import msgspec

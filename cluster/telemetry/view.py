@@ -9,8 +9,6 @@ Timestamps are read from the host's monotonic clock. Fields named `lab_us` are i
 Where a field has `name=`, that name is its key in serialized form. Python code uses the attribute name.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from functools import lru_cache
 

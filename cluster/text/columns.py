@@ -1,7 +1,5 @@
 """Aligns the cells of a plain-text table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 

@@ -2,8 +2,6 @@
 
 # allow-file(prose): parses the errors of other programs
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ The limits are checked by a linear scan before the parser runs. `tomllib` recurs
 time and memory for a dotted key, and a JSON document of tiny containers grows more than twentyfold when it is decoded.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import accumulate

@@ -6,8 +6,6 @@ another, uses `format_precise_duration`.
 
 # allow-file(prose): converts the units in finished text for display
 
-from __future__ import annotations
-
 import re
 
 _LONG_MILLISECONDS = re.compile(r"\b(\d{4,}) ms\b")

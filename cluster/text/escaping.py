@@ -1,7 +1,5 @@
 """Escaping for each output format, so that text from users and files is displayed and never interpreted."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from typing import Final

@@ -1,7 +1,5 @@
 """The wording of what happens to a node, shared by every screen and report: "is killed", "becomes leader of term 3"."""
 
-from __future__ import annotations
-
 import re
 
 from cluster.text.phrases import pluralize

@@ -6,8 +6,6 @@
 Invariant: no function here reads more than its limit, or blocks on a named pipe that has no writer.
 """
 
-from __future__ import annotations
-
 import errno
 import gzip
 import io
@@ -74,7 +72,7 @@ def starts_with(path: Path | str, prefix: bytes) -> bool:
     try:
         with open_file(path, sys.maxsize) as file:
             return file.read(len(prefix)) == prefix
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

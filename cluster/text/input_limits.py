@@ -1,7 +1,5 @@
 """Size, nesting and number limits of input files. The table in docs/reference/reference.md is generated from them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 KIB: Final = 1024

@@ -4,8 +4,6 @@ Invariant: a failed write keeps the previous content, leaves no partial file, an
 requested path.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Compiles the regular expressions in users' files."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from functools import cache

@@ -1,7 +1,5 @@
 """Formats counts and lists as English phrases."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

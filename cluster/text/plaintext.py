@@ -10,8 +10,6 @@ Invariants:
   Otherwise a log parser would silently skip the garbled part.
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 import unicodedata

@@ -7,8 +7,6 @@ value whose meaning cannot be guessed is replaced by its default or by a placeho
 The caller can then run its other validation on the repaired copy, so that the user sees all errors at once.
 """
 
-from __future__ import annotations
-
 import difflib
 import json
 from collections.abc import Callable, Iterable

@@ -2,8 +2,6 @@
 
 # allow-file(prose): parses the errors of other programs
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple

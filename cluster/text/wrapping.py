@@ -1,7 +1,5 @@
 """Word wrapping that keeps paths and hyphenated names whole, and measures lines in terminal cells."""
 
-from __future__ import annotations
-
 import re
 from textwrap import TextWrapper
 from typing import Any

@@ -1,7 +1,5 @@
 """The distributions of `--latency-dist`, for the simulated networks of message nodes and of servers."""
 
-from __future__ import annotations
-
 import math
 
 from cluster.core.types import Micros, Rng

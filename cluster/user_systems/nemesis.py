@@ -1,7 +1,5 @@
 """Chooses the faults that the `--nemesis` option injects automatically, and formats each as a lab command."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

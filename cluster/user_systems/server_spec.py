@@ -3,8 +3,6 @@
 The command line and the Python API both use this module.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final

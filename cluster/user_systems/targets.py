@@ -5,8 +5,6 @@ have a class for each kind in their own package: `router.loop.RouterTarget`, `si
 `sim.repros.repro.Program`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from cluster.commands import model

@@ -7,8 +7,6 @@ Invariants:
 - Parsing `Address.url` returns an equal address.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -12,8 +12,6 @@ Invariants:
 - A server is ready when it responds to a request, not when its port is open.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -8,8 +8,6 @@ Invariants:
 - Test data written to a server is deleted before the check returns, or expires within seconds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import os

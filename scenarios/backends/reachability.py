@@ -3,8 +3,6 @@
 Client libraries report these failures inconsistently, and some give no cause at all.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

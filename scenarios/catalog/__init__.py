@@ -12,8 +12,6 @@ Invariants:
 - Packs never change the numbers of the built-in incidents, or which incident an on-call drill picks at random.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

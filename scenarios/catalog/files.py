@@ -4,8 +4,6 @@ A built-in incident lives in `scenarios/incidents/FAMILY/NAME/`. One that a user
 `scenarios/FAMILY/NAME/`, and its files take precedence over those of a shipped incident with that family and name.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import suppress
@@ -52,7 +50,7 @@ def _list_directories(parent: str) -> list[str]:
     try:
         with os.scandir(parent) as entries:
             return [entry.name for entry in entries if entry.is_dir()]
-    except (FileNotFoundError, PermissionError):  # another user's run can leave a `__pycache__` that we cannot read
+    except FileNotFoundError, PermissionError:  # another user's run can leave a `__pycache__` that we cannot read
         return []
 
 

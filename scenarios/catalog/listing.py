@@ -1,7 +1,5 @@
 """`CatalogEntry`, which describes an incident, built in or supplied by the user, without running its code."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """Imports an incident's code: its workload module (`play.py`) and its oracle (`oracle.py`)."""
 
-from __future__ import annotations
-
 import importlib
 import random
 from pathlib import Path

@@ -4,8 +4,6 @@ A pack is known if the user has registered it by typing its path, or if it is in
 lists. No two incidents can have the same slug.
 """
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 from typing import NamedTuple

@@ -10,8 +10,6 @@ Invariants:
 - Local measurements take precedence over the `effects.json` shipped with the incident, which has the same format.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -276,7 +274,7 @@ def _read_effects_file(path: Path) -> Effects | None:
         if version > FORMAT:
             raise NewerFormat(str(path), "effects file", version, FORMAT)
         return read_json(path, Effects, STATE_BYTES_MAX)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError as error:
         raise UsageError(f"{path}: {error.strerror}") from None

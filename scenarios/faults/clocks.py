@@ -7,8 +7,6 @@ Invariants:
 - A restarted process is sent its offset again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable
 
 from cluster.commands.model import Command, Skew

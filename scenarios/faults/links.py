@@ -7,8 +7,6 @@ When a fault starts or ends, `LinkFaults` sends a new version of the rules to th
 or end once they have all acknowledged that version.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Protocol

@@ -11,8 +11,6 @@ The lines are in time order, which can vary between runs. To check that two runs
 `comparable_log`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

@@ -7,8 +7,6 @@ Invariants:
 - Every manual fault is marked as manual, so the run cannot be mistaken for an unmodified one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 
 from cluster.commands.model import (

@@ -8,8 +8,6 @@ Each command adds a `FaultStep`. A command must select at least one link that su
 Invariant: faults can overlap, including those that the incident spec schedules. Each fault ends independently.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 import msgspec

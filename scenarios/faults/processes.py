@@ -12,8 +12,6 @@ Invariants:
 - A stop or exit that no step requested is neither logged nor undone here.
 """
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterable
 from typing import Literal

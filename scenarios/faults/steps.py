@@ -4,8 +4,6 @@ A spec's `Fault` may depend on settings: "pause w1 for `ttl_ms * 2.5`". Its step
 for 2,500 ms". Steps have no order; each starts on its own trigger.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Protocol
 

@@ -13,8 +13,6 @@ timeline counts these operations, also across restarts.
 A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections import Counter

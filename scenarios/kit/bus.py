@@ -9,8 +9,6 @@ Invariants:
 - With QoS 1 or 2, a subscription outlives its subscriber. Subscribe before any fault that may kill the process.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any, Protocol

@@ -1,7 +1,5 @@
 """Helpers for a service's private SQLite database, with durable commits and explicit transactions."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The message type that a bus delivers to subscribers, and the JSON encoding of message bodies."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -14,8 +14,6 @@ Invariants:
 - An unarmed failpoint costs one dictionary lookup.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Callable, Mapping

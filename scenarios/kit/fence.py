@@ -8,8 +8,6 @@ Invariants:
 - The highest token is accepted repeatedly. Fencing orders writers; it does not deduplicate their writes.
 """
 
-from __future__ import annotations
-
 import sqlite3
 
 SCHEMA = "CREATE TABLE IF NOT EXISTS fence (resource TEXT PRIMARY KEY, last INTEGER NOT NULL)"

@@ -12,8 +12,6 @@ Invariants:
   many pipelines at about the same time, and they would reach the service as one burst. Users never wait for each other.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any
@@ -71,6 +69,6 @@ class Gateway:
             return OK, rejected
         try:
             response = await self._service.call("serve", user=user, gateway=self._name, requests=admitted)
-        except (RequestNotSent, OutcomeUnknown):
+        except RequestNotSent, OutcomeUnknown:
             return BAD_GATEWAY, rejected
         return OK, {**rejected, **response.body}

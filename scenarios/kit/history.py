@@ -3,8 +3,6 @@
 Call `invoke` before sending the request, so that every effect has a recorded cause.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

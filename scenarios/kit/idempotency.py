@@ -15,8 +15,6 @@ An incident can turn off each of the guard's three protections:
 Sources: Stripe's idempotent requests (API v1), and the IETF draft on the Idempotency-Key header.
 """
 
-from __future__ import annotations
-
 import hashlib
 import sqlite3
 from collections.abc import Awaitable, Callable

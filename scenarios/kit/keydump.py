@@ -9,8 +9,6 @@ Invariants:
 - It deletes the keys that it dumped, so an external server is left as it was found.
 """
 
-from __future__ import annotations
-
 from scenarios.backends.redis.client import RedisClient
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process

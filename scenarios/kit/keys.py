@@ -9,8 +9,6 @@ The rule `per_attempt` is deliberately wrong: it generates a new key for each at
 does not change between attempts. Some rules hash fields of the intent, and raise `KeyError` if one is missing.
 """
 
-from __future__ import annotations
-
 import hashlib
 import uuid
 from collections.abc import Callable

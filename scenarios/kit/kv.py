@@ -1,7 +1,5 @@
 """Opens a client for the run's key-value store: the built-in Raft group, or an etcd that replaces it."""
 
-from __future__ import annotations
-
 from scenarios.backends.etcd.interface import Kv
 from scenarios.backends.etcd.open_client import open_urls
 from scenarios.backends.etcd.raft_client import ATTEMPT_MS

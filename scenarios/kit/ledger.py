@@ -9,8 +9,6 @@ Invariants:
 - A restarted process continues the chain. A partial last line was never acknowledged, and is truncated.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

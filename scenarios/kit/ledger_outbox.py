@@ -12,8 +12,6 @@ Invariants:
 - Entries that a crash kept out of the ledger are appended exactly once when the ledger is reopened.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from pathlib import Path
 from typing import Any

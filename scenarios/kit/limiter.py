@@ -5,8 +5,6 @@ Invariants:
 - Limiters read no clock: the caller passes the time in milliseconds, from any clock.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Protocol
 

@@ -3,8 +3,6 @@
 With QoS 1 or 2, it uses a persistent session named after the process, so that subscriptions survive a restart.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import Any, Self

@@ -29,8 +29,6 @@ Invariants:
 - The ledger record is durable before the response is sent. Records that a crash left unwritten are added on restart.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from functools import partial
 from typing import Any, Literal, NamedTuple

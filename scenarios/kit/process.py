@@ -10,8 +10,6 @@ Invariants:
 - An unhandled exception ends the process. The last line of its log summarizes the error, and the runner reports it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import sys

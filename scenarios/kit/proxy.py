@@ -21,8 +21,6 @@ Invariants:
 - New rules are acknowledged only after they have taken effect.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Identifies which process of an incident, such as an etcd member, has connected to a shared proxy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -18,7 +16,7 @@ def identify_caller(port: int, pid_files: Mapping[str, str], proxy_port: int | N
     for name, file in pid_files.items():
         try:
             pid = int(Path(file).read_text(encoding="ascii"))
-        except (OSError, ValueError):  # the process is not running
+        except OSError, ValueError:  # the process is not running
             continue
         if _is_caller(pid, port, proxy_port):
             return name

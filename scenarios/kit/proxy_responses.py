@@ -10,8 +10,6 @@ Invariants:
 - Each connection tracks at most `IN_FLIGHT_MAX` requests, the limit that servers enforce.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """The Redis implementations of the message bus interface `scenarios.kit.bus.Bus`: streams and pub/sub."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any, Self
 

@@ -1,7 +1,5 @@
 """An idempotency store in Redis. Its writes cannot be atomic with the service's database transaction."""
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.backends.redis.client import RedisClient

@@ -1,7 +1,5 @@
 """A base class and atomic Lua scripts for Redis keys whose value names their owner, such as locks and leases."""
 
-from __future__ import annotations
-
 from typing import Self
 
 from scenarios.backends.redis.client import RedisClient

@@ -7,8 +7,6 @@ Invariants:
 - Callers must never reuse an owner ID. Otherwise a delayed release could delete a later lock with the same owner.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
@@ -58,5 +56,5 @@ async def _retry_until_connected(command: Callable[[], Awaitable[T]]) -> T:
     while True:
         try:
             return await command()
-        except (Disconnected, OSError):
+        except Disconnected, OSError:
             await asyncio.sleep(_RETRY_S)

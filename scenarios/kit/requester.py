@@ -24,8 +24,6 @@ Invariants:
 - Any other rejection is recorded and is final.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

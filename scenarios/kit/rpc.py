@@ -9,8 +9,6 @@ Invariants:
 - Both sides limit each connection to `IN_FLIGHT_MAX` concurrent calls.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -166,7 +164,7 @@ class RpcClient:
         while True:
             try:
                 return await self.call(method, **args)
-            except (RequestNotSent, OutcomeUnknown):
+            except RequestNotSent, OutcomeUnknown:
                 await asyncio.sleep(_RETRY_S)
 
     async def _open_connection(self) -> _ClientConnection:

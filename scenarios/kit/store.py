@@ -7,8 +7,6 @@ The client chooses the timestamps. An unacknowledged write may have reached any 
 timestamp. A retry with a new timestamp would overwrite what other clients have written since.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 

@@ -13,8 +13,6 @@ record per peer that the node removed from the ring. It also gets one `held` rec
         profile fields that were written.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

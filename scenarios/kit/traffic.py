@@ -6,8 +6,6 @@ Each request is delivered at most once. A pipeline is retried only if it was nev
 response is recorded in the client's operation history with an unknown outcome.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 

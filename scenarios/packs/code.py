@@ -7,8 +7,6 @@ An incident has these modules:
 - The oracle (`oracle.py`) finds the violations in a finished run's records. Its function is named `check` or `judge`.
 """
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import json
@@ -103,7 +101,7 @@ class _RequiredFunction:
 def _accepts_parameters(function: Callable[..., Any], parameters: tuple[str, ...]) -> bool:
     try:
         inspect.signature(function).bind(*parameters)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 
@@ -117,7 +115,7 @@ def is_builtin_module(name: str) -> bool:
     """Return whether `name`, such as `kit.payd`, is a process module that ships with faultline."""
     try:
         return callable(getattr(importlib.import_module(qualify_process_module(name)), "main", None))
-    except (ImportError, ValueError):
+    except ImportError, ValueError:
         return False
 
 

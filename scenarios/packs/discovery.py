@@ -1,7 +1,5 @@
 """Finds incidents on disk."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -7,8 +7,6 @@ Invariants:
 - Modules are compiled from source on each import, and nothing is written to the pack's directory.
 """
 
-from __future__ import annotations
-
 import builtins
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Formats paths and exceptions for errors in the code of a pack."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from traceback import extract_tb
@@ -13,7 +11,7 @@ def display_path(file: Path) -> str:
     """Return a relative path if `file` is inside the current directory, and otherwise the full path."""
     try:
         return str(file.relative_to(os.getcwd()))
-    except (ValueError, OSError):
+    except ValueError, OSError:
         return str(file)
 
 

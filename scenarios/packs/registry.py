@@ -8,8 +8,6 @@ Invariants:
 - The current directory is never searched.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path

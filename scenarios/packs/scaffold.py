@@ -3,8 +3,6 @@
 Invariant: no existing file is overwritten.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

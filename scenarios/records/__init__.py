@@ -6,8 +6,6 @@ responses. A *trace* lists the events that a process reports about itself. See `
 This is the API for an incident's `oracle.py`, which may read nothing else.
 """
 
-from __future__ import annotations
-
 from scenarios.records.lines import Line, RecordsDamaged
 from scenarios.records.oracle_result import OracleResult
 from scenarios.records.outcome import Violation

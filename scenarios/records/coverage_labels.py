@@ -5,8 +5,6 @@ two names. Its label is the text that the oracle reports and users see. Its key 
 verdict's JSON. Keys never change, so that scripts keep working when a label is reworded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Decodes the records of a run, each of which is one line of a `.jsonl` file."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

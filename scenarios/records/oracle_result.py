@@ -1,7 +1,5 @@
 """`OracleResult`, which an incident's oracle returns after reading the logs of a run."""
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.records.outcome import Violation

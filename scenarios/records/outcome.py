@@ -4,8 +4,6 @@ The oracle checks *coverage conditions*, such as "the lock expired during the pa
 the failure. If one is unmet, the verdict is VACUOUS.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Shared queries for the oracles, which check the records that an incident's run leaves behind."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -23,8 +23,6 @@ Invariants:
 - Times are nanoseconds on one machine-wide monotonic clock, so they are comparable between processes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, TypeVar

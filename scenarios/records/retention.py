@@ -5,8 +5,6 @@ Invariants:
 - A directory is kept while a process holds a shared `flock` on it. The kernel releases the lock if that process dies.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

@@ -5,8 +5,6 @@ Invariants:
 - A version above `VERSION` is rejected before any record is read. The error gives the found and the supported version.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 
@@ -34,7 +32,7 @@ def check_version(run_dir: Path) -> None:
     """Raise `NewerFormat` if the directory is too new, or `UsageError` if its version file is unreadable."""
     try:
         version = read_json(run_dir / FILE, _VersionFile, STATE_BYTES_MAX).run_directory
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return  # version 1, or not a run directory, which the next read reports
     except OSError as error:
         raise UsageError(f"{run_dir / FILE}: {error.strerror}") from None

@@ -5,8 +5,6 @@ An override has one of two forms:
 - `--backend kv=etcd` names a *substitute program*, which the run starts in place of faultline's own server.
 """
 
-from __future__ import annotations
-
 import importlib.util
 from collections.abc import Mapping
 

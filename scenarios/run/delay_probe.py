@@ -5,8 +5,6 @@ host. It measures on the run's clock, which excludes freezes. It ends when a pro
 Redis; the other processes still see a stall of the host.
 """
 
-from __future__ import annotations
-
 import pkgutil
 import signal
 import threading

@@ -9,8 +9,6 @@ Normally faultline starts its own servers for each service that an incident need
 For example, an incident that kills a server of `kv` is rejected with external servers, but runs with a substitute.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping
 

@@ -7,8 +7,6 @@ these answers continues the run:
 - A fault command, such as "kill w1", injects that fault instead.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import NamedTuple

@@ -8,8 +8,6 @@ Invariants:
 - A freeze ends after `FREEZE_TIMEOUT_S` at the latest.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

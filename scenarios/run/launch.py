@@ -4,8 +4,6 @@ The resources are a working directory, the ports of the servers and proxies, and
 the run. Meanwhile, a `RunAttachServer` streams the run's records to clients such as the UI.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

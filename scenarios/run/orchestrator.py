@@ -11,8 +11,6 @@ In this module, a run fails if it cannot be completed, for example because a pro
 unrelated to violations, which the oracle finds afterwards in the records.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket

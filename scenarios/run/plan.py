@@ -1,7 +1,5 @@
 """Validates the user's options for an incident run, and works out what the run will do. Starts no process."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from typing import Any

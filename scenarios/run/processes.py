@@ -12,8 +12,6 @@ Invariant: no process outlives the run. `close` ends them all, even stopped ones
 kills them instead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import signal

@@ -10,8 +10,6 @@ Invariants:
 - If the run's settings leave a backend unused, the links to that backend get no proxy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack
 from pathlib import Path

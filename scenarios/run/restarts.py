@@ -6,8 +6,6 @@ Invariants:
 - If a fault or an operator kills the server, the backoff is reset.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 

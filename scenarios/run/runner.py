@@ -9,8 +9,6 @@ Invariants:
 - No process, port or working directory of the run remains afterwards, even if the runner is killed.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from pathlib import Path

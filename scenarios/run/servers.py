@@ -6,8 +6,6 @@ This module allocates the servers' ports and directories, but leaves starting th
 that the user replaces with external servers (`--backend`) has URLs but no group.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack

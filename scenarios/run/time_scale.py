@@ -13,8 +13,6 @@ Scales are powers of two. A run uses at most 8; a result of 16 means that the ma
 Most callers need only `measure_scale`.
 """
 
-from __future__ import annotations
-
 import time
 
 SLEEP_SAMPLES = 50

@@ -15,8 +15,6 @@ This expression reads the `charged` records in the ledger of the process `payd`,
 Invariant: an alert uses only what an operator could measure. It has no access to faults, settings or the verdict.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

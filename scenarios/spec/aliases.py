@@ -7,8 +7,6 @@ messages convert each key back to the name that the author wrote.
 A path, such as `fault[0]` or `fault[0].do`, locates a table or a key by internal names.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

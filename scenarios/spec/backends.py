@@ -6,8 +6,6 @@ A single server has the name of its backend, such as `redis`. Several servers ar
 `redlock5`. The servers of a built-in cluster are numbered even if there is only one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, Literal
 

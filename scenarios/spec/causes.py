@@ -10,8 +10,6 @@ Invariants:
 - Siblings share the diagnoses, the alert rules and the detail question, so none of these identifies the cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace

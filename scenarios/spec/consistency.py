@@ -4,8 +4,6 @@ An example is a fault whose target is not a process of the spec. For most of the
 the checks in the module that defines the table.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 

@@ -23,8 +23,6 @@ list the captions in chronological order. A caption that is true of only one run
 In a spec, write the key that the class docstring gives, as in "(key `correct`)", or else the attribute's name.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Literal, get_args

@@ -15,8 +15,6 @@ Instead of these tables, a spec may have the keys `right = "TEXT"` and `wrong = 
 parser converts them to diagnoses whose id is their text.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -5,8 +5,6 @@ An `expression` attribute computes a number from the records (`scenarios.spec.ex
 In the TOML file, users write the attribute's name, unless its description gives another key, as in "(key `alert`)".
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import Literal
 

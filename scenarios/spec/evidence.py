@@ -15,8 +15,6 @@ prove it. A process is *faulted* if a fault paused, terminated or restarted it, 
 A spec uses an attribute's name as its TOML key, unless the attribute's description gives another, as in "(key `per`)".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, Literal
 

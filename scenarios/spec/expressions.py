@@ -26,8 +26,6 @@ Further syntax:
 
 # allow-file(prose): parses a spec's metric expressions
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

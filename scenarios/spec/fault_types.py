@@ -1,7 +1,5 @@
 """One descriptor for each type of incident fault, from which its validation, its names and its narration derive."""
 
-from __future__ import annotations
-
 from typing import Final, Literal, NamedTuple
 
 FaultType = Literal[

@@ -6,8 +6,6 @@ Invariants:
   setting that has the same value in both variants.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import get_args
 

@@ -19,8 +19,6 @@ Some attributes of `Fault` have a different key in TOML. For example, "do (key `
 `type` for the attribute `do`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec

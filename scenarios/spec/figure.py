@@ -16,8 +16,6 @@ those of that step's text (see `scenarios.spec.picture`), and `tone`, which is t
 label are alternatives for one row, of which a record uses the first that it matches.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Iterator
 from typing import Literal

@@ -6,8 +6,6 @@ Invariant: the order of overlapping faults does not matter. Any partition blocks
 delays add up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

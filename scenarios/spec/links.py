@@ -12,8 +12,6 @@ table. faultline's own (*built-in*) servers apply faults themselves, and each se
 automatically.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 

@@ -11,8 +11,6 @@ For example:
     footnote = "every read reaches every replica"
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import msgspec

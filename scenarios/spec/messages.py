@@ -1,7 +1,5 @@
 """Formats the parts that validation error messages share."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from cluster.commands.words import did_you_mean

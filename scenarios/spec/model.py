@@ -8,8 +8,6 @@ Spec authors use an attribute's name as its TOML key, unless the docstring gives
 `scenarios.spec.aliases`).
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -3,8 +3,6 @@
 An invalid spec never starts a run. All of its errors are reported at once, each with its file, line and key.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

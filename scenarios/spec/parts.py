@@ -7,8 +7,6 @@ A duration is a number of milliseconds (`900`), a setting whose name ends in `_m
 number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping

@@ -25,8 +25,6 @@ the texts show them afterwards. `{x:,}` groups digits, `{x:$}` shows cents as do
 seconds. `time_ms` is the record's time, divided by the run's time scale; only differences between two are meaningful.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable, Iterator
 from typing import Final, Literal

@@ -4,8 +4,6 @@ A key is identified by its path, such as "setting[0].name". Only table headers a
 scanned, so a value inside an array or inline table gets the line of the enclosing key.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

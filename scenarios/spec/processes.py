@@ -1,7 +1,5 @@
 """The `[[process]]` tables of an incident spec: the application processes of a run and their arguments."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Any
@@ -134,7 +132,7 @@ def proc_errors(
 def _is_number(value: Any) -> bool:
     try:
         float(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     return True
 

@@ -5,8 +5,6 @@ Invariants:
 - Answers are ordered by a hash of their text, so the order is stable and does not reveal the right one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 from zlib import crc32

@@ -3,8 +3,6 @@
 A run starts from the settings of a variant. The user may override settings, as in `--set fencing=on`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

@@ -7,8 +7,6 @@ processes.
 FOLDER is one of the three directories to which a run writes its records: `ledger`, `history` or `trace`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache

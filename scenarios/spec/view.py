@@ -17,8 +17,6 @@ Colors are only visual hints, and never affect the run's verdict.
 Each attribute has the name of its TOML key, except that users write `source` for `of`.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.spec.picture import PictureSpec

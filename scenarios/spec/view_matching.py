@@ -10,8 +10,6 @@ A *selector* picks records by their source and by field values (`where`). There 
 A `file` parameter is the path of a record file within the run directory, such as `ledger/payd.jsonl`.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validates the `[view]` and `[window]` tables of an incident spec (`scenarios.spec.view`)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

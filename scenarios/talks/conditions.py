@@ -4,8 +4,6 @@ A condition is a comparison (`{votes} >= 3`), a duration (`2s`), a pattern of th
 absence of a pattern (`no role leader`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Parses the lines of a simulated step's `do` and `prepare`: lab commands, and `to`, `drop`, `delay` and `via`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from difflib import get_close_matches
 from typing import NamedTuple

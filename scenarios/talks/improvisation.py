@@ -1,7 +1,5 @@
 """Continues a simulated scene off script: applies the speaker's action at any of its steps, and lets time run on."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.types import MS, Micros

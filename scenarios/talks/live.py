@@ -4,8 +4,6 @@ If any other client sends a command, such as a speaker who leaves the script, th
 next step then resets the cluster and repeats the earlier steps of its part.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Finds, reads and checks a talk's file. An error is one line that names the step, the key and the cause."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

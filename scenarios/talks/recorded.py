@@ -4,8 +4,6 @@ An upgrade can change a shipped talk, so its rehearsal keeps a copy of the talk 
 0.6.0 kept none: before you change the commands or expectations of one of their talks, copy it to `released/`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Sequence

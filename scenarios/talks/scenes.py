@@ -1,7 +1,5 @@
 """Turns a step's take into a scene: finds where the step stops, checks its expectations and fills in its caption."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ Each step runs on a fork of the previous step's run. A scene's trace therefore e
 depend on the steps that have run since.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial

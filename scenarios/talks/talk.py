@@ -1,7 +1,5 @@
 """`Talk`: the contents of a talk's file. `docs/guides/new-talk.md` describes the keys."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

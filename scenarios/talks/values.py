@@ -1,7 +1,5 @@
 """Reads a talk's values from the trace, and substitutes them for placeholders such as `{leader}`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from functools import cached_property

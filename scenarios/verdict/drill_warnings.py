@@ -3,8 +3,6 @@
 Validating the spec cannot show which kinds of record the processes write, or how much work the fixed variant completes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 

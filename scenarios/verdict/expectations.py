@@ -7,8 +7,6 @@
 A field's `name=` is its key in JSON output.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

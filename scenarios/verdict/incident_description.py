@@ -4,8 +4,6 @@ An implemented incident is described from its spec. An unimplemented incident ha
 (`scenarios.original_reports`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Formats the output of `faultline incidents`: every incident with its latest verdicts, as text or JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

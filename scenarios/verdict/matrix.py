@@ -7,8 +7,6 @@ If `[matrix]` in the incident's spec names two settings, the command also runs e
 shows those results in a `CrossTable`. Two values *conflict* if the spec does not allow them together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product, zip_longest
 

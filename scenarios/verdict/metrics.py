@@ -7,8 +7,6 @@ The evaluators receive records one at a time, so they also work during a run. To
 are replayed in time order, and the rules are checked ten times a second.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from heapq import merge
 

@@ -1,7 +1,5 @@
 """Formats the results of incident runs for the command line."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from cluster.core.errors import UsageError

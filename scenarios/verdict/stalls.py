@@ -5,8 +5,6 @@ A *stall* is a scheduling delay that is long enough to trigger the incident's ti
 Invariant: a stall never explains a violation, unless the incident lists the violated rule in `timing_rules`.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.records import Line, Records

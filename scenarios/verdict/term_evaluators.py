@@ -9,8 +9,6 @@ records in the shop's ledger. It groups them by their `order` field, and looks f
 payment service's `charged` records.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from typing import Any

@@ -14,8 +14,6 @@ The verdict is stored in `verdict.json`, together with the SHA-256 of every reco
 modified file and recompute the verdict from the files.
 """
 
-from __future__ import annotations
-
 import hashlib
 from bisect import bisect
 from collections import Counter
@@ -151,7 +149,7 @@ def read_verdict(run_dir: Path) -> VerdictFile:
 def _read_verdict_file(run_dir: Path) -> VerdictFile:
     try:
         return read_json(run_dir / VERDICT_FILE, VerdictFile, RUN_FILE_BYTES_MAX)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         raise UsageError(f"{run_dir} is not the directory of a finished run: it has no {VERDICT_FILE}") from None
 
 

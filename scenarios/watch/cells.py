@@ -5,8 +5,6 @@ The incident spec fills a cell in one of two ways (`scenarios.spec.view`):
 - A column with `ColumnStage`s, such as "sent" and "paid", shows the stage that was reached last.
 """
 
-from __future__ import annotations
-
 from scenarios.spec.sources import format_value, record_field
 from scenarios.spec.view import Column, ColumnStage
 from scenarios.spec.view_matching import parse_show, retracts_value, stage_text, stage_value

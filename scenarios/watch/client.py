@@ -6,8 +6,6 @@ Invariants:
 - Closing the session ends the run and waits until the runner has exited.
 """
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections import deque

@@ -10,8 +10,6 @@ Invariants:
   shown at once.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 

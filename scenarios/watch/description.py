@@ -4,8 +4,6 @@
 directory, so that the UI can show it like a live one.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -5,8 +5,6 @@ An example result: with `fencing` off → on, violations went 10 → 0, and the 
 In JSON output, some fields keep an older key, which `name=` gives.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -8,8 +8,6 @@ Invariants:
 - The UI controls a run only through commands.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -3,8 +3,6 @@
 Invariant: a complete replay produces the same `RunView` as watching the run live.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Any, NamedTuple

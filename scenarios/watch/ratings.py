@@ -4,8 +4,6 @@ The incident spec gives each column and counter conditions such as `bad = "> 1"`
 dashboard, and never decide the verdict.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 from scenarios.spec.sources import evaluate_test, format_value

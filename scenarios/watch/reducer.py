@@ -8,8 +8,6 @@ Most updates carry a batch of records from one of the run's files. There are two
 Records are not validated here. They are validated when the verdict is computed.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import NamedTuple

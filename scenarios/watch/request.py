@@ -5,8 +5,6 @@ The runner reads a `RunRequest` from standard input, and writes `Accepted` or `R
 Invariant: the UI process keeps the runner's standard input open. If that pipe closes for any reason, the run stops.
 """
 
-from __future__ import annotations
-
 from typing import BinaryIO
 
 import msgspec

@@ -1,7 +1,5 @@
 """Pairs an incident's broken run and fixed run, to compare their values."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

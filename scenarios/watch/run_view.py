@@ -9,8 +9,6 @@ Invariants:
 - The verdict comes only from the run, and is never predicted from the records.
 """
 
-from __future__ import annotations
-
 from typing import Any, Literal, NamedTuple
 
 import msgspec

@@ -8,8 +8,6 @@ Invariants:
 - Every command gets a response, and an invalid command never ends the run.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

@@ -5,8 +5,6 @@ A snapshot is immutable, so each batch of records produces a new one. For exampl
 get a mark on the dashboard's timeline.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 
 from msgspec.structs import replace

@@ -7,8 +7,6 @@ A cell *improved* if its rating is better in the fixed run. The summary is built
 4. If that leaves more than `SUMMARY_ROWS_MAX`, also merge across numbers: "4 → 1" and "12 → 1" become "4 to 12 → 1".
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 

@@ -6,8 +6,6 @@ Invariants:
   when the files are read again to compute the verdict.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from pathlib import Path

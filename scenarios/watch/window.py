@@ -4,8 +4,6 @@ For example, pausing worker w1 causes a duplicate charge only while w1 holds the
 kinds of record open and close the window. The window can open many times in one run.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import TYPE_CHECKING, Literal, NamedTuple
 

@@ -1,7 +1,5 @@
 """A user's project that runs the API in separate processes, and the search for what those processes leave behind."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """However a lab ends, it leaves no process or directory, and repeated labs leak nothing in the caller's process."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

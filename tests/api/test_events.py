@@ -1,7 +1,5 @@
 """The translation of telemetry to public events, and the limit of the event log."""
 
-from __future__ import annotations
-
 import faultline
 from cluster.core.types import SECOND
 from cluster.telemetry import events as telemetry

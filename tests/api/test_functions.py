@@ -1,7 +1,5 @@
 """`check`, `simulate` and `run_incident` agree with their commands, and find planted bugs."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -1,7 +1,5 @@
 """Importing the API has no side effects, and a user's modules named like faultline's are handled."""
 
-from __future__ import annotations
-
 import ast
 import json
 import shutil

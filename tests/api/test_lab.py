@@ -1,7 +1,5 @@
 """`faultline.Lab` with the built-in cluster, a program and servers."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import json

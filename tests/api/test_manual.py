@@ -1,7 +1,5 @@
 """The examples in docs/guides/python-api.md run in an empty project and pass strict mypy, also in an installation."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

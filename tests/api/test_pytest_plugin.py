@@ -1,7 +1,5 @@
 """The pytest plugin, run by a separate pytest in an empty project."""
 
-from __future__ import annotations
-
 import shlex
 from contextlib import closing
 from pathlib import Path

@@ -3,8 +3,6 @@
 Each check maps a `Source` to a list of findings. It reads syntax only, and prefers a miss to a false positive.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Frees the parsed sources after the last architecture test."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

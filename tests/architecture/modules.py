@@ -1,7 +1,5 @@
 """Lists every module with its summary: `python -m tests.architecture.modules [KEYWORD...]`."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterable, Iterator

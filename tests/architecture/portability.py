@@ -1,7 +1,5 @@
 """Finds platform checks and Linux-only interfaces, which belong in `cluster/runtime/platform/` alone."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

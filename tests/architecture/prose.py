@@ -8,8 +8,6 @@ constant is allowed, because both sides change together.
 The check reads syntax only. It cannot see a test for a single word, or one that splits at punctuation.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping

@@ -10,8 +10,6 @@ A comment on a line of its own excuses the next line of code. In a file whose wh
 `# allow-file(RULE): REASON` above the imports. A comment that excuses nothing is itself a finding.
 """
 
-from __future__ import annotations
-
 import ast
 import gc
 import io

@@ -1,7 +1,5 @@
 """The checkout uses no banned construct, and each check detects a planted violation."""
 
-from __future__ import annotations
-
 import textwrap
 
 import pytest

@@ -1,7 +1,5 @@
 """A comment with a reason excuses a finding, and every other `allow` comment is itself a finding."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.architecture.bans import sleeps

@@ -7,8 +7,6 @@ Every `faultline` command is parsed. The code blocks of each page also run, in o
 - `shell` blocks need a terminal or another machine, and do not run.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

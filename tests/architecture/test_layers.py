@@ -1,7 +1,5 @@
 """The checkout satisfies the contracts in `.importlinter`, and each contract detects planted imports."""
 
-from __future__ import annotations
-
 import ast
 import subprocess
 import sys

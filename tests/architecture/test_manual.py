@@ -1,7 +1,5 @@
 """The README and the manual name only existing paths and links, and their generated tables are current."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Keyword search over module summaries."""
 
-from __future__ import annotations
-
 from tests.architecture.modules import search_summaries
 
 

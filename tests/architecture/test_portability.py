@@ -1,7 +1,5 @@
 """Only `cluster/runtime/platform/` depends on the platform, and the source avoids the known bugs of Python 3.11.2."""
 
-from __future__ import annotations
-
 import ast
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """No product code depends on the wording of user-facing text."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.architecture.prose import prose_tests

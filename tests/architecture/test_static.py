@@ -1,7 +1,5 @@
 """The checkout passes ruff, strict mypy, oxlint, ShellCheck and the C linters."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

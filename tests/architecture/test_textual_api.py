@@ -1,7 +1,5 @@
 """Only `tui/terminal/` uses Textual's private API."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.architecture.source import Source, report, sources

@@ -1,7 +1,5 @@
 """Finds uses of Textual's private API, which can change in any release and is confined to `tui/terminal/`."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

@@ -1,7 +1,5 @@
 """The environment builder: its states, lock, installers and error messages. Uses no network except loopback."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Installer selection, settings and diagnosis, and the pip download. Uses no network except loopback."""
 
-from __future__ import annotations
-
 import hashlib
 import http.server
 import os

@@ -1,7 +1,5 @@
 """pyproject.toml, uv.lock and the exported requirements files list the same packages."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

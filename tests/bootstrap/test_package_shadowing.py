@@ -1,7 +1,5 @@
 """Third-party packages that shadow faultline's packages or dependencies are ignored."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

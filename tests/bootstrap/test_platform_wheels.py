@@ -1,7 +1,5 @@
 """Every package has a locked wheel for every supported platform, because the bootstrap never builds from source."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any

@@ -3,8 +3,6 @@
 No test builds an environment or uses the network. The interpreters are shell scripts that print their arguments.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

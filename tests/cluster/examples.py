@@ -1,7 +1,5 @@
 """Example counts for Hypothesis tests that scale with the active profile."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 

@@ -1,7 +1,5 @@
 """Helpers that run faultline as a subprocess, track its descendants and check for leftovers after it exits."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

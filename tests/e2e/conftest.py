@@ -1,7 +1,5 @@
 """Fixtures for end-to-end tests: real labs, run directories and a small disk."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

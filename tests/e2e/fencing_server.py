@@ -62,7 +62,7 @@ def serve(port, defect, step_s):
             try:
                 words = each.recv(65536).decode().split("\r\n")[2::2]
                 each.sendall(f"{respond(words, data)}\r\n".encode())
-            except (OSError, IndexError):
+            except OSError, IndexError:
                 sockets.remove(each)
                 each.close()
 

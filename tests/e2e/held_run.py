@@ -4,8 +4,6 @@ Usage: `python -m tests.e2e.held_run [ARGS]`. The process prints "held", then wa
 it continues to the report and exit code. SIGUSR1 makes a node raise an invariant violation.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Runs `faultline own` until a condition holds, because a run of fixed length may do nothing on a busy machine."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The small file system that the `small_disk` fixture mounts."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from pathlib import Path

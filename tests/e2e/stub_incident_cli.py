@@ -3,8 +3,6 @@
 The stub writes synthetic records, in which w1 charges every order a second time, and runs the real oracle on them.
 """
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A tmux terminal for tests: send keys and wait, with a deadline, for text on the screen."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

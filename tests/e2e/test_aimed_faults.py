@@ -1,7 +1,5 @@
 """Faults that wait for a request, in real time."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Drivers, checks and presets in real time."""
 
-from __future__ import annotations
-
 import pytest
 
 import faultline

@@ -1,7 +1,5 @@
 """Invalid arguments, files and environments produce a one-line error and the right exit code."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

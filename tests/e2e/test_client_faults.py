@@ -1,7 +1,5 @@
 """Faults between servers and their clients, in a whole lab. The last cases use unmodified psycopg and redis-py."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import closing, suppress

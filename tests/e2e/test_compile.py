@@ -1,7 +1,5 @@
 """`faultline compile` with a real C compiler: the compiled modules behave exactly like their sources."""
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

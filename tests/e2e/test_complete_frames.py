@@ -1,7 +1,5 @@
 """The dashboard never writes a partly drawn frame, across key presses and resizes."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal

@@ -1,7 +1,5 @@
 """Starting and stopping labs in sequence leaks no process, descriptor, thread, socket or directory."""
 
-from __future__ import annotations
-
 import gc
 import os
 

@@ -1,7 +1,5 @@
 """Data damaged between two runs never goes unnoticed: the nodes reject it, or the run reports what was lost."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

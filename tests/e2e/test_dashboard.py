@@ -1,7 +1,5 @@
 """The dashboard in a real terminal: keys have visible effects, and the terminal is restored on exit."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """The example server files for PostgreSQL, Patroni and Redis Cluster, against the installed programs."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import pwd

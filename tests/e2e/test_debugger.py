@@ -1,7 +1,5 @@
 """The debugger in a real terminal: an election, a dropped vote, and a repro that opens at the violation."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

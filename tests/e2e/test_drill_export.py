@@ -1,7 +1,5 @@
 """A person can run `drill --json > FILE`: the console uses the terminal, and the file receives only the result."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A drill whose terminal was closed can be resumed in another terminal."""
 
-from __future__ import annotations
-
 import re
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Acknowledged writes survive when all processes are killed under load and restarted on the same data."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

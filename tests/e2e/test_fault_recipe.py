@@ -4,8 +4,6 @@ The toy node and the toy server measure their round trips, and call themselves t
 leader` shows that the program itself saw the delay. The built-in cluster instead loses its leader.
 """
 
-from __future__ import annotations
-
 import ast
 import json
 import re

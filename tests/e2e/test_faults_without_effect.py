@@ -1,7 +1,5 @@
 """A live lab reports the faults that had no effect, and only those."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Nodes report a full disk, and no acknowledged write is missing once space is available again."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

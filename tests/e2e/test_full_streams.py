@@ -1,7 +1,5 @@
 """Every command still reports its result when standard output or standard error is on a full disk."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

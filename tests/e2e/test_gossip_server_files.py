@@ -1,7 +1,5 @@
 """The example server files for Consul and Serf, against the installed programs and their own tools."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

@@ -1,7 +1,5 @@
 """The incident screens in a real terminal: watching, changing, inspecting and quitting runs, with or without a lab."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path

@@ -3,8 +3,6 @@
 Each script also runs without the bug and must then pass, which shows that the bug causes the violation.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

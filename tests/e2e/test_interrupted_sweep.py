@@ -1,7 +1,5 @@
 """An interrupted sweep reports its completed seeds, writes its repro files and leaves no worker process."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """A running lab reports and drops invalid traffic on each of its ports, and keeps serving."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

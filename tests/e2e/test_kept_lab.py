@@ -1,7 +1,5 @@
 """A headless run with `--keep` is checked as usual and leaves its lab running for the next client."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 `faultline bench lifecycle` measures how long the cleanup takes.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 

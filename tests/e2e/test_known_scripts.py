@@ -1,7 +1,5 @@
 """Scripts with known outcomes in a live lab. `tests/tui/cli/debug/test_sim_scripts.py` runs them in the simulator."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

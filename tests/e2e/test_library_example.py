@@ -3,8 +3,6 @@
 PySyncObj has no wheel, so it cannot be among the locked development packages, which are never built from source.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Line mode (`--lines`) runs and checks a piped script, and prints only plain text."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -3,8 +3,6 @@
 Each bound is installed as an exact pin, so a bound that names no release or conflicts with another also fails.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

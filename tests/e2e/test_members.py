@@ -1,7 +1,5 @@
 """The members probe in a running lab, against Sentinel and a small server."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

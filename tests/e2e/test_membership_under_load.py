@@ -1,7 +1,5 @@
 """No acknowledged write is lost across membership changes, snapshots, leader transfers, crashes and pauses."""
 
-from __future__ import annotations
-
 import json
 import random
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The menu, in a real terminal."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """How `own` and `sim` start a program, and what they report when it does not start."""
 
-from __future__ import annotations
-
 import platform
 import re
 import sys

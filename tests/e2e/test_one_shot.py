@@ -1,7 +1,5 @@
 """`faultline attach --do` controls a lab that another process started."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

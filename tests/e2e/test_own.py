@@ -1,7 +1,5 @@
 """`faultline own` with real node processes: faults, recordings, node errors, and cleanup after `kill -9`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

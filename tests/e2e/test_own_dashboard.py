@@ -1,7 +1,5 @@
 """`faultline own` in a real terminal: faults, the timeline, the verdict on quitting, and startup failures."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """The Raft screen and the moving picture show the state that a real program reported."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys

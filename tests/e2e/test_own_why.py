@@ -1,7 +1,5 @@
 """The command that `faultline own` prints for a violation, checked against `faultline export` of the same recording."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

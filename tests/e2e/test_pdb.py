@@ -1,7 +1,5 @@
 """Stopping in the user's own code from the command line: with a script, in a terminal, and in real time."""
 
-from __future__ import annotations
-
 import json
 import sys
 

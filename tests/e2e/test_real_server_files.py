@@ -1,7 +1,5 @@
 """The example server files, against the installed etcd and Redis."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

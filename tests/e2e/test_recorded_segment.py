@@ -1,7 +1,5 @@
 """A real WAL segment, truncated or corrupted at every byte, replays as a prefix or is rejected with the offset."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

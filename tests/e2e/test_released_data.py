@@ -1,7 +1,5 @@
 """Clusters start from the data of released versions, and reject data of a newer version."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

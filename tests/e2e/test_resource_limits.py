@@ -1,7 +1,5 @@
 """Low resource limits and unusable directories produce a one-line error."""
 
-from __future__ import annotations
-
 import os
 import resource
 import subprocess

@@ -4,8 +4,6 @@ A busy machine delays commands, but keeps their order. The scripts therefore ins
 instead of `expect`, and only "expiry" needs time to pass. A verdict depends on the throughput, so it is not compared.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

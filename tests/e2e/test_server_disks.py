@@ -1,7 +1,5 @@
 """Disk faults and volumes of servers, with a small server that reports what its system calls return."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Setup steps, `init`, `stop`, passwords and servers that are already running, with a small test server."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

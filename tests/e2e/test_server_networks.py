@@ -1,7 +1,5 @@
 """UDP through the proxies, private networks, and the fallback where there are no namespaces."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

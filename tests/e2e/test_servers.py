@@ -1,7 +1,5 @@
 """Server files with a small test server: startup, adapters, process faults, errors and cleanup after `kill -9`."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

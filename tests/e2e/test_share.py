@@ -1,7 +1,5 @@
 """`--share` on each command in a real terminal: the mirror, the secrecy of the token, and cleanup."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

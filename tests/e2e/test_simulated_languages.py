@@ -1,7 +1,5 @@
 """`faultline sim` passes a correct node and shrinks a faulty one's failure, in Node.js and Go."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.e2e.cli_process import faultline

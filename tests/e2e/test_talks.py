@@ -1,7 +1,5 @@
 """The moving picture, instant replay and talks, on real labs."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """The dashboard picks its theme from the terminal's background colour, and does not read the response as keys."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

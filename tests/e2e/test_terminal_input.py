@@ -1,7 +1,5 @@
 """In a real terminal, no input ends a screen, hangs it, or injects a fault that the user did not ask for."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A headless run reports the name, cause and last output of a process that exits unexpectedly."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

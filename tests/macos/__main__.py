@@ -1,7 +1,5 @@
 """`python -m tests.macos ARGS` runs `faultline ARGS` with macOS behaviour imposed."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Fixtures that start Python children with macOS behaviour imposed."""
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

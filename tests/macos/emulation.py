@@ -18,8 +18,6 @@ uvloop is hidden, because its system calls would bypass all of this. Programs th
 affected.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import importlib
@@ -210,7 +208,7 @@ def _is_running_child(pid):
     try:
         with open(f"/proc/{pid}/stat") as file:
             state, parent = file.read().rpartition(")")[2].split()[:2]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
     return state not in "TZ" and int(parent) == os.getpid()
 

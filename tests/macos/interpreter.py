@@ -4,8 +4,6 @@ It is a virtual environment whose .pth file adds the current environment's packa
 faultline starts its Python children with `sys.executable`, so all are affected, whatever their environment variables.
 """
 
-from __future__ import annotations
-
 import os
 import site
 import venv

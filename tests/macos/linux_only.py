@@ -1,7 +1,5 @@
 """Python and psutil names that macOS lacks. The emulation removes them, and an architecture test forbids them."""
 
-from __future__ import annotations
-
 import re
 
 _PATTERNS = {

@@ -3,8 +3,6 @@
 Each probe uses the system directly, without `cluster.runtime.platform`, as code written for Linux alone would.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import json

@@ -1,7 +1,5 @@
 """The emulation is in force in forked and executed children, and code written for Linux alone fails under it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

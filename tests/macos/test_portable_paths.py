@@ -1,7 +1,5 @@
 """Runs the unit tests of platform-dependent code a second time, in a pytest process with macOS behaviour imposed."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import xml.etree.ElementTree as ET

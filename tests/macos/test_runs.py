@@ -1,7 +1,5 @@
 """Whole labs, incidents and drills with macOS behaviour imposed on all their Python processes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -3,8 +3,6 @@
 Usage: `python -m tests.macos.zygote_driver SCENARIO FOLDER`.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Files of a newer format version are rejected. Unknown events within a supported version are skipped and reported."""
 
-from __future__ import annotations
-
 import os
 import struct
 import zlib

@@ -1,7 +1,5 @@
 """Shared fixtures: a private Redis server and its client, cleanup of SQLite databases, and cached incident runs."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import subprocess

@@ -1,7 +1,5 @@
 """An in-process fake of the `Process` that the kit's apps use."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs incident commands through the command line."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -5,8 +5,6 @@ There is no w2, because with two workers any delay that outlasts a lock causes a
 `python -m tests.scenarios.killed_worker RUNS_DIR` prints where its records are.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs an incident in manual mode, giving the same answer to every prompt."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from scenarios.records.outcome import Outcome

@@ -3,8 +3,6 @@
 The next `lost_answers` writes take effect but raise `OutcomeUnknown`.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import OutcomeUnknown
 from cluster.core.kv import span
 from cluster.core.kv.ops import (

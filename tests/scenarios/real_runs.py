@@ -5,8 +5,6 @@ Invariants:
 - A run uses the requested seed, so all tests that share it see the same run.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 `python -m tests.scenarios.replicated_lock RUNS_DIR` prints where its records are.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Copies of incident specs and saved files in which all text for people is replaced."""
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

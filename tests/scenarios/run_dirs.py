@@ -1,7 +1,5 @@
 """Synthetic run directories for a stale-lock-holder run with two orders."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

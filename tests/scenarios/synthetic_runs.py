@@ -1,7 +1,5 @@
 """Builds synthetic run directories from parameters, a workload and records."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tampers with records: removes, duplicates or moves a line, and can rebuild a ledger's hash chain to hide that."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 

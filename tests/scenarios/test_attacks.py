@@ -1,7 +1,5 @@
 """External interference with a run: each case is reported in one line and leaves nothing behind."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """An invalid incident spec affects only its own incident."""
 
-from __future__ import annotations
-
 import codecs
 import gzip
 import json

@@ -1,7 +1,5 @@
 """Checks every incident in the catalog against the report that it is based on."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import sys

@@ -3,8 +3,6 @@
 A cause fails and pages, its fix passes, the batches before it are healthy, and its logs differ from its siblings'.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -6,8 +6,6 @@ faults or workload is vacuous, every metamorphic case holds, and verification su
 CI runs every pair, and the other runs of one short incident. The pair of another one is among the default tests.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 These tests are slow and run only with `--all`. CI covers manual mode with one incident.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.catalog import load_specs

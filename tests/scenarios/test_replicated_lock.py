@@ -1,7 +1,5 @@
 """A replica behind a proxy is named separately, awaited at startup, can be partitioned, and stops with the run."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -10,8 +10,6 @@ code of `faultline run --json`. Further arguments:
     --OPTION     passed to `faultline run`
 """
 
-from __future__ import annotations
-
 import os
 import select
 import signal

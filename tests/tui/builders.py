@@ -1,7 +1,5 @@
 """Builders for UI states, stores and keyboards with the built-in modes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

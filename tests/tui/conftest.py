@@ -1,7 +1,5 @@
 """Fixtures for all tests of the user interface."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

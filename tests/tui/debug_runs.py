@@ -1,7 +1,5 @@
 """Sample debugger runs. By default, the leader and a follower are partitioned at 1 s and the rest elect a leader."""
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.sim.debugging.debugger import Debugger

@@ -3,8 +3,6 @@
 Baseline batches come from the recorded fixed run, and affected batches from the recorded broken run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Renders every lab pane without a terminal, so that a rendering error raises in the test."""
 
-from __future__ import annotations
-
 import resource
 import sys
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Fake sessions for dashboard tests: they record commands and emit the events that the test supplies."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable
 

@@ -1,7 +1,5 @@
 """Sample runs of the incidents that have a cluster diagram, built from a few records at the height of the failure."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Extracts plain text and styles from rendered rows."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from tui.state import Row

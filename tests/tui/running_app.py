@@ -1,7 +1,5 @@
 """Runs the dashboard against a fake session and inspects its panes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

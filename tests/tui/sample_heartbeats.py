@@ -1,7 +1,5 @@
 """Builds views in which n1 reports the heartbeats of n2, for the φ chart. Times are in ms since the lab opened."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec.structs import replace

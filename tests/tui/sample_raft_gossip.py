@@ -1,7 +1,5 @@
 """Sample cluster views for the Raft, Gossip and Faults panes, built by folding events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 `build` creates a view from a description of the cluster. `ALL` lists the situations that every pane must render.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

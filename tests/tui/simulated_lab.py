@@ -1,7 +1,5 @@
 """A simulated cluster whose view has the heartbeat reports of a live lab."""
 
-from __future__ import annotations
-
 from cluster.commands import parse
 from cluster.core.types import SECOND
 from cluster.sim.debugging.lab_reporter import LabReporter

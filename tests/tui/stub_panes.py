@@ -1,7 +1,5 @@
 """Stub pane selectors that echo their arguments, for testing the layout without real pane contents."""
 
-from __future__ import annotations
-
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.shell.mode_set import PaneRenderer

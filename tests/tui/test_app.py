@@ -1,7 +1,5 @@
 """End-to-end tests of the dashboard with a fake session: keys, events, layout, errors, themes and the mouse."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import inspect

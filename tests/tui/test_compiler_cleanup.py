@@ -1,7 +1,5 @@
 """The compiler and the C compilers that it starts do not outlive `faultline compile`."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

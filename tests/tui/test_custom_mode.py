@@ -1,7 +1,5 @@
 """A mode that is registered from outside the shell works like a built-in one."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Bit flips and impossible events in recordings: damage is reported, and every pane renders in bounded memory."""
 
-from __future__ import annotations
-
 import random
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Keys that arrive faster than disk reads complete act on the incident that was selected at the key press."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import threading

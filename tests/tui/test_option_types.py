@@ -1,7 +1,5 @@
 """Command-line value types accept click's standard syntax and common alternative spellings."""
 
-from __future__ import annotations
-
 import click
 import pytest
 

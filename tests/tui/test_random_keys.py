@@ -3,8 +3,6 @@
 The highlight is read from the colors of the rendered screen, as a user reads it, and never from the UI state.
 """
 
-from __future__ import annotations
-
 import random
 import re
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Fuzz tests for corrupted recordings: playback reports the damage, does not crash and uses bounded memory."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Rewording an incident spec or a run's verdict changes no verdict, mark, colour or figure on the incident screens."""
 
-from __future__ import annotations
-
 import json
 import tarfile
 from pathlib import Path

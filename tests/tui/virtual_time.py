@@ -1,7 +1,5 @@
 """Fake event loop timers for tests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 

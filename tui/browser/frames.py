@@ -7,8 +7,6 @@ The browser has no Unicode width tables, and assumes one cell per code point. A 
 gets its own run with a fifth element: its width in cells.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from itertools import groupby

@@ -8,8 +8,6 @@ Invariants:
 - Text is escaped, and its control characters are masked.
 """
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

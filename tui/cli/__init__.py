@@ -10,8 +10,6 @@ Invariants:
   together with the original exit code, and exits with code 4.
 """
 
-from __future__ import annotations
-
 import atexit
 import codecs
 import importlib
@@ -313,7 +311,7 @@ def _run_command(arguments: list[str]) -> int:
     except click.ClickException as error:
         message = error.format_message().replace("\n\t", " ")  # click puts each choice on its own line
         return print_error(f"{message} (try {_help_command(error)})", USAGE)
-    except (click.Abort, KeyboardInterrupt):
+    except click.Abort, KeyboardInterrupt:
         return INTERRUPTED
     except UsageError as error:
         return print_error(str(error), USAGE)

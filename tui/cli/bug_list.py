@@ -1,7 +1,5 @@
 """The `--break` option, and its list of the injectable protocol bugs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import click

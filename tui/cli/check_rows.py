@@ -1,7 +1,5 @@
 """The rows of a detailed report that quote and explain a failed `[check.NAME]`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from cluster.failure_story.model import FailureStory

@@ -1,7 +1,5 @@
 """Completes the values of options and arguments in a shell. Each catalog is imported only when Tab needs it."""
 
-from __future__ import annotations
-
 import glob
 from collections.abc import Callable, Iterable
 

@@ -4,8 +4,6 @@ To keep input latency low, long-lived objects are excluded from garbage collecti
 the dashboard exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

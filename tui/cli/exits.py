@@ -1,7 +1,5 @@
 """The exit codes of all commands, and their one-line error messages. `tui.cli` lists the meaning of each code."""
 
-from __future__ import annotations
-
 import os
 import sys
 
@@ -60,7 +58,7 @@ def wrap_for_stderr(line: str) -> str:
     """Wrap a line at spaces if standard error is a terminal that is too narrow for it."""
     try:
         columns = os.get_terminal_size(sys.stderr.fileno()).columns
-    except (OSError, ValueError):  # not a terminal: do not wrap
+    except OSError, ValueError:  # not a terminal: do not wrap
         return line
     if not 0 < columns < len(line):
         return line

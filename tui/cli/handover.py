@@ -4,8 +4,6 @@ The process replaces itself (`exec`) after the previous command has cleaned up. 
 process: signals, job control and `kill -9` affect it exactly as if the user had typed its command line.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys
@@ -82,7 +80,7 @@ def _wait_for_enter(purpose: str) -> bool:
         if sys.stdin.buffer.readline().strip(b" ") not in (b"", b"q\n"):
             os.write(STDOUT_FD, _ERASE_PREVIOUS_LINE)  # it would reappear while the next command starts or stops
             return True
-    except (KeyboardInterrupt, OSError, termios.error):
+    except KeyboardInterrupt, OSError, termios.error:
         print()
     return False
 

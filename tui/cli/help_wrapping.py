@@ -1,7 +1,5 @@
 """Rewraps preformatted help text (examples, tables and paragraphs) for narrow terminals."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A full collection takes 40 ms. Python triggers one after many allocations, which
 drawn a new frame.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable
 

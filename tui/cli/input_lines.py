@@ -4,8 +4,6 @@ Reading never blocks the event loop, and never makes the descriptor non-blocking
 terminal.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -3,8 +3,6 @@
 For example, if the user started the launcher script as `./faultline`, `faultline attach` becomes `./faultline attach`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -4,8 +4,6 @@ The option starts a Prometheus metrics server, which is stored in the click cont
 hooks are the `export_*` functions. Without the option, they do nothing, and the metrics code is not imported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 from importlib.util import find_spec

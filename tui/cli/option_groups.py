@@ -1,7 +1,5 @@
 """Lists a command's options under headings in `--help`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`ReportStyle`: wraps and colors a report in a terminal. Elsewhere, each row stays one plain line."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ The script is the one given to `faultline live --script`. Its times count from *
 nodes are up and a leader is known.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

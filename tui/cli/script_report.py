@@ -1,7 +1,5 @@
 """Formats the rows that the text reports share: one for each script line, note and warning, and the verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.commands import display_command

@@ -1,7 +1,5 @@
 """Defines the `--share` options, and starts the server that mirrors a dashboard to browsers."""
 
-from __future__ import annotations
-
 import functools
 import importlib.util
 from collections.abc import AsyncIterator, Callable

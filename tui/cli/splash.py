@@ -5,8 +5,6 @@ Invariants:
 - On exit, `Splash` leaves the terminal's alternate screen, unless the dashboard has taken over (`Splash.hand_over`).
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 The `*_home` functions have a side effect: they create the user's state directory if it is missing.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Formats the evidence behind an application's verdict, for the reports of `own` and `sim`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from rich.cells import cell_len, set_cell_size

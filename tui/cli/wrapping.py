@@ -1,7 +1,5 @@
 """Word wrapping for command-line output: the widths and indents to pass to `wrap_words`."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

@@ -5,8 +5,6 @@ The metrics must not give away the diagnosis, so they contain only what the trai
 - No metric says whether the incident has started, or names an alert that has not fired.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Sequence

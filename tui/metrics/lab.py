@@ -3,8 +3,6 @@
 An on-call drill must not export these metrics, because they would reveal the active faults to the trainee.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -8,8 +8,6 @@ Invariants:
 - A metric has at most `SERIES_MAX` series, and a label value has at most `LABEL_CHARS_MAX` characters.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable
 from typing import Final, NamedTuple

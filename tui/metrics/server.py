@@ -12,8 +12,6 @@ Invariants:
 - No other process holds the listening socket, so the port is released even if this process is killed.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import socketserver

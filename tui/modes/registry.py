@@ -5,8 +5,6 @@ The available modes depend on the kind of lab that the dashboard shows.
 Each function also takes `extra` modes to add. An extra mode replaces a listed one of the same name.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from cluster.telemetry.view import ClusterView

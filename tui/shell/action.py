@@ -9,8 +9,6 @@ level is not "none".
 Invariant: a read-only client has no key that sends a command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 
 import msgspec

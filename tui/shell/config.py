@@ -6,8 +6,6 @@ choice* is a value that the user selected in the dashboard, such as a theme. It 
 Invariant: an invalid line never prevents startup. It is skipped and reported with its location and the expected value.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -266,7 +264,7 @@ def _read_saved_choices(state_dir: Path | None) -> dict[str, object]:
             if state_dir is not None
             else {}
         )
-    except (OSError, UsageError):
+    except OSError, UsageError:
         return {}
 
 

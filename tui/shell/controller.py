@@ -3,8 +3,6 @@
 Every method of `Controller` has a default, so a mode overrides only what it needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple, TypeVar, cast
 

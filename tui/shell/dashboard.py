@@ -1,7 +1,5 @@
 """`Dashboard`: the interface through which controllers send commands, notify the user and inspect the screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Protocol
 

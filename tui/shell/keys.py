@@ -15,8 +15,6 @@
 The keys of "tabs" are declared by the modes, not here.
 """
 
-from __future__ import annotations
-
 from tui.shell.action import TAB_GROUP, Action
 from tui.state import UiState
 

@@ -1,7 +1,5 @@
 """The menu: a filtered list of the commands that the user can start, such as drills and talks."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable, Iterator, Sequence

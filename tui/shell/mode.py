@@ -13,8 +13,6 @@ Every `Mode` is imported at startup, so it must import little. It refers to scre
 imports its controller, its main keys and its legend only inside `create_controller` and `help`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, TypeVar

@@ -4,8 +4,6 @@ An action is declared by a mode or by the shell. For example, `for_key("p", ui)`
 lab screen is shown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable
 from importlib import import_module
 from pkgutil import resolve_name

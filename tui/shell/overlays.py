@@ -6,8 +6,6 @@ Invariants:
 - The confirmation dialog never defaults to confirming. It shows its keys, and answers an unknown key with a hint.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Hides PIDs, user names and directories while the dashboard is shown to an audience. No event is removed."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec.structs import replace

@@ -7,8 +7,6 @@ finished.
 Invariant: after a `QuitOption` was chosen, the dashboard quits only once the option reports that it is done.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, Protocol
 

@@ -7,8 +7,6 @@ Invariant: `reduce` is pure and never accesses the cluster. A change carries wha
 number of panes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -11,8 +11,6 @@ fill any space that the focused pane leaves free.
 Invariant: a screen receives its data through `repaint` and reports input as messages. It never accesses the cluster.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual import events

@@ -9,8 +9,6 @@ A change can make the UI state invalid, for example when the selected node leave
 *reconcilers* correct it before the listeners are notified, so painting never has to repair a selection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TypeVar, cast
 

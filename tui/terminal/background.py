@@ -3,8 +3,6 @@
 Invariant: nothing waits for the reply.
 """
 
-from __future__ import annotations
-
 import re
 
 from textual.color import Color

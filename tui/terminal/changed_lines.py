@@ -4,8 +4,6 @@ The compositor normally combines all widgets into a frame. A `RowPane` can rende
 when only whole lines of panes have changed and no other widget covers them. Textual renders all remaining frames.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from rich.console import Console

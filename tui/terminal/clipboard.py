@@ -3,8 +3,6 @@
 No terminal confirms that it accepted the text, so a copy is also saved to a file.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import shlex

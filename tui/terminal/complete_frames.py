@@ -7,8 +7,6 @@ Invariant: nothing is delayed indefinitely. Delayed regions are painted with the
 even an incomplete frame is written.
 """
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

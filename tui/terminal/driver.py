@@ -6,8 +6,6 @@ lab keeps running. This driver catches the error, discards further output and ma
 It also reads the input itself, because Textual's input thread ends at the first byte that is not UTF-8.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -4,8 +4,6 @@ Textual's parser replays a sequence that it does not know as letter keys, reads 
 exception for a number that is out of range. It therefore receives only sequences that are known to be valid.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable

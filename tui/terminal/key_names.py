@@ -1,7 +1,5 @@
 """Converts typed characters to Textual's key names, for input that does not come from a terminal."""
 
-from __future__ import annotations
-
 from textual.keys import _character_to_key
 
 

@@ -6,8 +6,6 @@ Invariants:
 - Capturing does not change what the app writes to its terminal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

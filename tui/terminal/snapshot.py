@@ -1,7 +1,5 @@
 """Reads a running app's current frame and pending layout work from Textual's internals, for screenshots."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from rich.console import RenderableType

@@ -4,8 +4,6 @@ Textual reparses all CSS whenever a theme is applied, including at startup. Pars
 from launch to the first frame.
 """
 
-from __future__ import annotations
-
 from textual.css.stylesheet import Stylesheet
 
 

@@ -6,8 +6,6 @@ Invariants:
 - The dashboard does not suspend without a job-control shell, because nothing could resume it.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Awaitable, Callable
@@ -109,5 +107,5 @@ def has_job_control() -> bool:
         while os.getpgid(parent) == group:
             parent = psutil.Process(parent).ppid()
         return parent > 0 and os.getsid(parent) == os.getsid(0)
-    except (OSError, psutil.Error):
+    except OSError, psutil.Error:
         return False

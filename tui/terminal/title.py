@@ -1,7 +1,5 @@
 """Sets the terminal's title while the dashboard runs, and restores the previous one afterwards."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.text.escaping import escape_line

@@ -13,8 +13,6 @@ Invariants:
 - Memory use is bounded.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 from typing import NamedTuple

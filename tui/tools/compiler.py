@@ -7,8 +7,6 @@ Invariants:
 - A partial build is never used. An interrupted compilation leaves the previous build in place.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -7,8 +7,6 @@ A slow viewer never delays the others. While an earlier message to it is still u
 skips frames. It then receives the whole screen again.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

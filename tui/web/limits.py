@@ -3,8 +3,6 @@
 `docs/reference/reference.md` lists the limits for users.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 # Limits on the fields of a browser's messages. The page's script has the same values.

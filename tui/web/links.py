@@ -6,8 +6,6 @@ Invariant: a token appears only in the fragment of `Link.url`. Browsers do not s
 proxies cannot log it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 from collections import deque

@@ -5,8 +5,6 @@ long, so that idle connections cannot lock viewers out. asyncio's own server can
 connection only after the TLS handshake.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -6,8 +6,6 @@ Invariant: a decoded message is within its limits, and its text has no control c
 breaks of a paste.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Annotated, Final
 

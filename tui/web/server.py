@@ -9,8 +9,6 @@ Invariants:
 - Requests are not logged.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable

@@ -4,8 +4,6 @@ Invariant: valid settings never send a token over a network in clear text. An ad
 a public URL other than loopback needs https.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from pathlib import Path

@@ -6,8 +6,6 @@ Invariant: a viewer is read-only unless `Page.accepts_input` is set. A read-only
 handler.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import msgspec

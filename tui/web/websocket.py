@@ -8,8 +8,6 @@ Invariants:
 - Sending never waits. Messages are written directly to the transport, so a broadcast needs no task per viewer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Widths are in terminal cells.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from rich.cells import cell_len

@@ -1,7 +1,5 @@
 """Measures the WCAG 2.1 contrast between two colours, and adjusts a text colour to reach a minimum contrast."""
 
-from __future__ import annotations
-
 from rich.style import Style
 from textual.color import Color
 

@@ -1,7 +1,5 @@
 """Keeps control characters out of Textual's own widgets, such as dialogs, input fields and the command palette."""
 
-from __future__ import annotations
-
 from rich.segment import Segment
 from textual.color import Color
 from textual.filter import LineFilter

@@ -5,8 +5,6 @@ a fault key strikes: the marked nodes, or else the node at the pointer. Any othe
 fault, has the style "selected".
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import NodeId

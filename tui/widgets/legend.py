@@ -1,7 +1,5 @@
 """Types and builders for the legends in the help screen, which explain the symbols that the panes draw."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

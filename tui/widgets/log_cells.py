@@ -1,7 +1,5 @@
 """The colour and the wording of a Raft log entry, which all pictures of logs and terms share."""
 
-from __future__ import annotations
-
 TERM_STYLE_COUNT = 6
 NOT_REPORTED = -1  # in place of the commit index or the last index of a user-supplied node
 

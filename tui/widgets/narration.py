@@ -1,7 +1,5 @@
 """Lays out the narration: the sentences below the panes that describe what is happening."""
 
-from __future__ import annotations
-
 import re
 
 from tui.state import Row, UiState

@@ -7,8 +7,6 @@ chapter in short *statements*, one for each of its events.
 Invariant: a period without a leader occupies at least one column of the timeline, however short it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from itertools import pairwise

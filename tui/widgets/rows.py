@@ -11,8 +11,6 @@ Invariants:
   written to the terminal without further processing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import zip_longest
 from typing import Self

@@ -1,7 +1,5 @@
 """A mouse selection of text in a pane, which runs from one cell to another in reading order."""
 
-from __future__ import annotations
-
 from textwrap import dedent
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Invariant: the steps that have not happened yet keep their space, so nothing moves while a speaker steps through them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from itertools import pairwise
 from typing import Final, NamedTuple

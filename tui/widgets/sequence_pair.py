@@ -13,8 +13,6 @@ The actors are named once. If rows are still short, the steps with which both ru
 Only then are steps omitted. A step that both runs have is omitted from both, or it would look like their difference.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
 from itertools import accumulate, pairwise

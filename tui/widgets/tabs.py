@@ -3,8 +3,6 @@
 Invariant: a tab is never shown without its name. The rest of the title bar gets the space that the tabs leave.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from tui.state import Row, Span, UiState

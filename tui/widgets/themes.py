@@ -10,8 +10,6 @@ The colours are chosen for accessibility:
   with each level, so the levels can be told apart in greyscale and on a 256-colour terminal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from rich.color import ColorSystem

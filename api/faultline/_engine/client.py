@@ -6,8 +6,6 @@ waits for the response. The client also receives the lab's events, runs the fina
 Invariant: once `LabClient.stop` has returned, the supervisor has exited.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

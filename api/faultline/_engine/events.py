@@ -1,7 +1,5 @@
 """Translates a lab's telemetry events to the public events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import cast
 

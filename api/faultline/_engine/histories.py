@@ -1,7 +1,5 @@
 """Implements `faultline.check`."""
 
-from __future__ import annotations
-
 import os
 
 import msgspec

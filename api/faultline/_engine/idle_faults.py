@@ -3,8 +3,6 @@
 The lab's final checks cover a whole run. A test may never call `finish`, and may share its lab with other tests.
 """
 
-from __future__ import annotations
-
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT, without_port
 from cluster.telemetry.display.server_names import name_servers

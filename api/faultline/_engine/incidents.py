@@ -1,7 +1,5 @@
 """Implements `faultline.run_incident`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Implements the methods of `faultline.Lab` and `faultline.SyncLab`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

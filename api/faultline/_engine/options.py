@@ -1,7 +1,5 @@
 """Converts the keyword arguments of the Python API to the options of the command line, and to a `LabSpec`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

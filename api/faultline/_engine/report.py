@@ -1,7 +1,5 @@
 """Builds the report of a finished lab."""
 
-from __future__ import annotations
-
 from typing import cast
 
 import msgspec

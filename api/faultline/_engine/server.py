@@ -9,8 +9,6 @@ Both are JSON lines:
 Invariant: when standard input ends, even because the user's process was killed, the engine stops its work and exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Implements `faultline.simulate`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

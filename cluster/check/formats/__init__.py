@@ -6,8 +6,6 @@ Detection relies only on syntax that is unique to one format; unrecognized text 
 `jq -C` output or CI logs, are ignored.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 

@@ -11,8 +11,6 @@ Invariants:
 - Strings that look alike (composed and decomposed é, a no-break space) are printed with distinguishing escapes.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

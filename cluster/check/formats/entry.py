@@ -6,8 +6,6 @@ Invariants:
 - Skipped input is counted by reason in `SkipReasons`, never dropped silently.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from typing import Any

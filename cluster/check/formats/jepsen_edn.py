@@ -5,8 +5,6 @@ for the Knossos checker. Tags such as `#jepsen.history.Op` are ignored. Comments
 counted as skipped input. The module `cluster.check.formats.records` describes the fields of a map.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

@@ -18,8 +18,6 @@ Invariants:
 
 # allow-file(prose): parses Jepsen's log
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache

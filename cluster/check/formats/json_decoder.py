@@ -6,8 +6,6 @@ decoded EDN values:
 - A key of a nested object keeps its quotes: the key `"a"` becomes the Python string `'"a"'`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

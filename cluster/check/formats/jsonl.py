@@ -4,8 +4,6 @@ The input is a sequence or array of JSON objects, with the fields that the modul
 invocation or a completion becomes a `HistoryEntry`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from typing import Any

@@ -3,8 +3,6 @@
 The checks work on raw bytes, so oversized input is rejected before it is fully decompressed and decoded.
 """
 
-from __future__ import annotations
-
 from cluster.check.formats.edn import RECORD_TOO_LONG
 from cluster.check.formats.entry import Malformed
 from cluster.text.input_limits import HISTORY_LINES_MAX, HISTORY_RECORD_CHARS_MAX

@@ -4,8 +4,6 @@ The sort field is `index` if any entry has one, and otherwise the time. If some 
 cannot be sorted. It is then accepted only if the entries that do have the field are already in order.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 from operator import attrgetter
 

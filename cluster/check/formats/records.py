@@ -12,8 +12,6 @@ Field names, types and operation names are case-insensitive. A record without a 
 of a test phase. Markers and unknown fields are skipped, but are counted so that no data is lost silently.
 """
 
-from __future__ import annotations
-
 from sys import intern
 from typing import Any
 

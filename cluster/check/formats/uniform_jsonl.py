@@ -6,8 +6,6 @@ the first batch that it cannot handle, the general parser takes over and reports
 To save memory, the text is first split into *chunks* of many batches, and each chunk is freed once it is parsed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from functools import lru_cache
 from sys import intern

@@ -3,8 +3,6 @@
 Several of them use only `read` and `write`, so the register checker would accept them and report a false violation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

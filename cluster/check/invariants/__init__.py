@@ -19,8 +19,6 @@ To add a checker:
    defaults to the correct behavior. Then list the bug in `cluster/commands/injected_bugs.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.check.invariants.check_quorum import CheckQuorum

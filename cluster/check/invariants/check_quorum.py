@@ -3,8 +3,6 @@
 Otherwise a partitioned leader stays leader indefinitely, and its clients wait for requests that cannot commit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest

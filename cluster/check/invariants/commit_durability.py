@@ -13,8 +13,6 @@ When a cluster starts from existing data, this monitor also checks that the logs
 entry (`CommittedAtStart`).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Mapping
 from typing import ClassVar

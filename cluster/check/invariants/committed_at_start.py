@@ -9,8 +9,6 @@ emptied or cut between two entries looks valid. This check therefore compares th
 The `commit_durability` monitor runs the check and reports its result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

@@ -7,8 +7,6 @@ A deletion is detected when a key disappears from its owner's periodic report (a
 the key workload (`cluster.core.gossip.key_workload`), which never sets a key twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

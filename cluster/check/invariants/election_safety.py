@@ -1,7 +1,5 @@
 """Election safety (Raft §5.2): at most one leader can be elected in a term."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import TERMS_MAX, Handler, Monitor, forget_oldest

@@ -5,8 +5,6 @@ A lack of progress indicates a bug only if, after healing, no messages are lost 
 therefore runs only in the simulator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import ceil, log
 

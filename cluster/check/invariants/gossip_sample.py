@@ -4,8 +4,6 @@ A *view* is a node's copy of a peer's gossip state. The node that holds a view i
 view describes is the *subject*.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

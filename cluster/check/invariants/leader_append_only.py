@@ -1,7 +1,5 @@
 """Leader append-only (Raft §5.3): a leader never overwrites or deletes entries in its own log."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest

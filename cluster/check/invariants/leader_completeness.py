@@ -1,7 +1,5 @@
 """Leader completeness (Raft §5.4): an entry committed in a term is in the log of every leader of a higher term."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import TERMS_MAX, Handler, Monitor, forget_oldest, term_at

@@ -4,8 +4,6 @@ A separate check, `gossip_convergence`, verifies that gossip reaches every node.
 every node sees a restarted or reconnected node as up again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.gossip_sample import GossipSample

@@ -7,8 +7,6 @@ A node that has ever had a clock fault is exempt, because a clock that runs fast
 grace period early.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.gossip_sample import GossipSample

@@ -5,8 +5,6 @@ same index in every log, and that the entry before the run has the same term in 
 those two values. `state_machine_safety` checks that the commands in the entries are equal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import pairwise
 

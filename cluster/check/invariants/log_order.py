@@ -3,8 +3,6 @@
 This order must hold because an entry is first appended, then committed, then applied.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import Handler, Monitor

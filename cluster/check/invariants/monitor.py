@@ -6,8 +6,6 @@ Invariants:
 - Memory is bounded: the oldest terms and indexes are evicted and no longer checked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, TypeVar
 

@@ -4,8 +4,6 @@ After a restart, the commit index may start lower, at the index known to be appl
 epoch are compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest

@@ -11,8 +11,6 @@ There are two rules:
 Restarts are detected by the sample's `epoch`, which is independent of the generation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.gossip_sample import GossipSample

@@ -5,8 +5,6 @@ safe, because no peer has seen that term. However, a node must never restart bel
 Such a term was on disk, because a candidate's own vote counts only after it is persisted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest

@@ -6,8 +6,6 @@ order: write(1) is acknowledged, write(2) is invoked, write(2) is acknowledged, 
 The check assumes that written values are unique, and that no key exists at the start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest

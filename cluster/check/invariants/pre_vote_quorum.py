@@ -8,8 +8,6 @@ whose report may be missing is therefore assumed to have granted its pre-vote. A
 still lacks a majority.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping
 

@@ -8,8 +8,6 @@ There are two rules:
 Each leader reports its configurations in order. The check compares consecutive reports of one leader in one term.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest

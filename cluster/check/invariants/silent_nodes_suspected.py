@@ -9,8 +9,6 @@ its detector settings change, because both move the deadline. If repeated pauses
 the status stays ok, and its evidence says so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import NamedTuple

@@ -5,8 +5,6 @@ term of the entry at that index, and a *digest*: a checksum of all entries appli
 must have the same term and the same digest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest

@@ -7,8 +7,6 @@ The monitor treats a vote as durable once a later `NodeState` shows the vote whi
 state in that term must still show the vote, because a node that forgets its vote can vote twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest

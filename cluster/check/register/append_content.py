@@ -4,8 +4,6 @@ The *content* of a value is the text inside its quotes or brackets, with a space
 content `ab`, and `[1 2]` has `1 2 `. In this form, an append only adds a suffix, called a *piece*.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Memory limits of the linearizability checker that runs while the history is still being recorded."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import SECOND, Micros

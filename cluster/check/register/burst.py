@@ -9,8 +9,6 @@ before X was invoked are linearized. A write that was pending before the burst m
 before an already linearized write that it overlaps, where it does not affect the current value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from cluster.check.register.configuration import Configuration, Value

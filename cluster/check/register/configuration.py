@@ -9,8 +9,6 @@ Backdating does not change the register's value, because W comes last. For examp
 write(2) is linearized, backdating write(1) gives the order write(1), write(2), and the register still holds 2.
 """
 
-from __future__ import annotations
-
 Value = str | None  # the register's value, or None if it is absent
 # `(value, linearized, backdatable)`. It is a plain tuple because the checker creates several per operation.
 # - `value`: the register's value.

@@ -10,8 +10,6 @@ blocks must each precede the other (Gibbons & Korach 1997, "Testing shared memor
 The test never reports a violation. If it cannot prove the history linearizable, the caller runs the full checkers.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise

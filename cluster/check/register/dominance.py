@@ -6,8 +6,6 @@ For example, suppose that A and B hold the same value, but only B has linearized
 dominates B, because A can still linearize that write, or never do so.
 """
 
-from __future__ import annotations
-
 from cluster.check.register.configuration import Configuration, Value
 from cluster.check.register.register_operations import PendingOperations
 

@@ -11,8 +11,6 @@ An excerpt treats a mutation as indeterminate if it was still in progress when t
 Invariant: if an excerpt is not linearizable, neither is the whole history. A linearizable excerpt proves nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from copy import copy
 

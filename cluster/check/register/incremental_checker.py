@@ -5,8 +5,6 @@ checker enters *burst mode*: it buffers the records and searches them for just o
 leaves burst mode once the register can have only one value again.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from cluster.check.register.bounds import Bounds

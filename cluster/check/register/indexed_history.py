@@ -1,7 +1,5 @@
 """Indexes one key's operations for the linearizability search, and records which of them overlap."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.check.models import Value, has_append

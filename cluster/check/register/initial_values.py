@@ -7,8 +7,6 @@ a read returns 7 before any write has completed, the candidates are "absent" and
 overwritten. On a key with appends, a prefix of such a value can be a candidate too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from cluster.check.formats.edn import EdnError, Symbol, edn_text, parse_single_value

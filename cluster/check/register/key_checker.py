@@ -6,8 +6,6 @@ The algorithms are tried in this order:
 3. `KeySearch`, a depth-first search. It is the only one that handles append operations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.check.models import Value, has_append

@@ -5,8 +5,6 @@ earlier operations can take too long. A search that stays blocked therefore *pro
 only the operations near that completion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

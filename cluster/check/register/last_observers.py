@@ -9,8 +9,6 @@ On a key with appends, an operation also observes the parts of its value. A read
 Operations are identified by their index in an `IndexedHistory`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection
 from typing import Final

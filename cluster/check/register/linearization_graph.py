@@ -10,8 +10,6 @@ To keep the graph small, all values that no remaining operation observes are mer
 Successful operations are indexed in completion order.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Builds the report of a linearizability violation that was found while a history was being recorded."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from cluster.check.register.register_operations import RegisterOp

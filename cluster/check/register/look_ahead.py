@@ -6,8 +6,6 @@ For example, "a" and "b" are appended concurrently, and a later read returns "ba
 Operations are identified by their index in an `IndexedHistory`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from typing import NamedTuple
 

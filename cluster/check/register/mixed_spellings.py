@@ -7,8 +7,6 @@ Exception: if clients wrote both spellings of a value, they are two distinct val
 "Red" after writing "red" is a violation, not a spelling difference.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

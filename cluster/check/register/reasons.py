@@ -4,8 +4,6 @@ This module explains only a culprit that is a successful read or compare-and-set
 cannot have held the observed value at the time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import StrEnum
 

@@ -7,8 +7,6 @@ holds the expected value from the refusal's invocation to its completion.
 Invariant: a reported refusal is always unexplained. One can be missed if a write or CAS of another value is pending.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import itemgetter
 from typing import NamedTuple

@@ -14,8 +14,6 @@ Invariants:
 - Configurations are explored in discovery order, not in hash order, so the search is the same in every process.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.check.register.configuration import Configuration, ConfigurationSet, Value, canonicalize, split_bits

@@ -10,8 +10,6 @@ An `IncrementalChecker` bounds its work, so the verdict is "unknown" in two case
   because a discarded linearization may have been valid.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

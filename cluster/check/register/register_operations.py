@@ -1,7 +1,5 @@
 """The operations on one register, and an index of those that are pending."""
 
-from __future__ import annotations
-
 from cluster.check.register.configuration import Value
 from cluster.check.register.search import SearchLimitExceeded
 from cluster.core.types import Micros

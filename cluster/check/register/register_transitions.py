@@ -12,8 +12,6 @@ The completed operation can go in two places:
 The returned configurations do not contain the completed operation, because it is no longer pending.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 

@@ -7,8 +7,6 @@ linearizations.
 The search depends on neither time nor hash order, so it visits the same nodes on every machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable
 from typing import Generic, Protocol, TypeVar
 

@@ -5,8 +5,6 @@ Observing an unwritten value proves that the history is not linearizable, withou
 There are no false positives. After a write of "a" and an append of "b", for example, "ab" counts as written.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Sequence

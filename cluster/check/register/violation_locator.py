@@ -8,8 +8,6 @@ whole prefix is too slow, so only its last few operations are checked. These for
 nothing about the earlier operations, a violation in it is a violation of the whole history.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Sequence
 

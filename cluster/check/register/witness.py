@@ -13,8 +13,6 @@ Invariant: removing operations never creates a violation, because a write stays 
 its value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

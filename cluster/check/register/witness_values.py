@@ -10,8 +10,6 @@ To find what a read could have returned, the module lists the *candidates*: the 
 the time. It substitutes each for the read's result. A candidate is *possible* if the excerpt is then linearizable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from copy import copy
 

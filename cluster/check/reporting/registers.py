@@ -3,8 +3,6 @@
 A key is *undecided* if the checker could neither prove nor refute linearizability.
 """
 
-from __future__ import annotations
-
 import shlex
 from typing import Any, NamedTuple
 

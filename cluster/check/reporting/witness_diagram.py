@@ -9,8 +9,6 @@ Invariants:
   is wrapped in the table. The middle of a very long value is replaced by a count of the omitted characters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from cluster.check.models import Value

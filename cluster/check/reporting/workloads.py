@@ -1,7 +1,5 @@
 """Formats the report of `faultline check` for every workload except `lin-kv`, which `registers` covers."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from cluster.check.reporting.registers import format_skipped

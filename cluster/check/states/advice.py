@@ -1,7 +1,5 @@
 """`ReportAdvice`: notices reports that probably do not mean what the checks take them to mean."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 

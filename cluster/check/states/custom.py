@@ -5,8 +5,6 @@ state ever had at any depth, is *unknown*. It may be a typo, or a field that onl
 note. An invariant is *incomplete* if it skipped most steps and had no result in the others. That is an error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 

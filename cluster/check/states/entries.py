@@ -1,7 +1,5 @@
 """Monitors that compare the contents of log entries, which the built-in nodes do not report."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

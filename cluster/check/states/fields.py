@@ -1,7 +1,5 @@
 """`ProgramState`: the fields that a node has reported, and their validation."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final

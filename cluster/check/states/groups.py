@@ -7,8 +7,6 @@ A line can also name the node's *instance*. A program that names instances print
 so before its response. Its fields are therefore prompt.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Finds and parses state lines, also after a logger has prefixed, colored or quoted them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator
@@ -60,7 +58,7 @@ def split_joined(line: str) -> Iterator[str]:
     for marker, next_marker in pairwise(_UPDATE_START.finditer(line)):
         try:
             _, end = _DECODER.raw_decode(line, marker.end())
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             break
         if end > next_marker.start():
             break

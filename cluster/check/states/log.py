@@ -7,8 +7,6 @@
 {"first": 21}                      Discards the entries before index 21.
 """
 
-from __future__ import annotations
-
 import zlib
 from functools import cached_property
 from itertools import groupby

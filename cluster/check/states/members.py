@@ -1,7 +1,5 @@
 """The fields of a state line that say who printed it, and `Cluster`: the nodes that ran together in one test."""
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple

@@ -5,8 +5,6 @@ line is the same in both cases. The wrong choice either fails a correct Raft or 
 reads ahead. If the old cluster's other nodes, the *survivors*, go on and get the newcomer's vote, it is a restart.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Iterator
 

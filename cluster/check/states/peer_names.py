@@ -9,8 +9,6 @@ An unmatched name may also be the program's value for nobody, such as 0 or 999. 
 real vote would be a double vote, so a name that looks like such a *blank* counts as no vote.
 """
 
-from __future__ import annotations
-
 import re
 import string
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ they run only in a simulation, or on the log of a whole cluster. A node whose st
 doubt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -6,8 +6,6 @@ Invariants:
 - Only the first violation of safety is reported, because the later ones follow from it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, cast
 

@@ -15,8 +15,6 @@ Without -v, only a failure names its test, and 6.5840's tester prints "... Passe
 
 # allow-file(prose): parses the output of test runners
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Where a message would decide, the lenient reading holds. A carried role or vote 
 known to have been sent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Final
 

@@ -13,8 +13,6 @@ that never happened, and a cluster that is split in two hides real ones. These r
 Where the lines leave a real choice, `doubt` says so, and the log cannot pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

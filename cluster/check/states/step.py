@@ -1,7 +1,5 @@
 """`RaftState` and `Step`: all that the Raft checks know about the nodes. `tracker` builds them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import cached_property
 

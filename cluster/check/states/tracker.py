@@ -39,8 +39,6 @@ Promptness
     a line in real time is not. In virtual time, lines are if they follow the messages that cause their changes.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The names and the hierarchy are those of Elle 0.2.2, which follows Adya (1999), 
 (2015). As in Elle, some models are checked only in part: for example, `prefix` adds nothing to `read-atomic`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from difflib import get_close_matches
 from typing import NamedTuple

@@ -11,8 +11,6 @@ counter. A read above the sum of all attempted adds is the anomaly `excess-total
 acknowledged adds is only the warning `stale-read`, because an eventually consistent counter allows it.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections import Counter

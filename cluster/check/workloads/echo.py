@@ -1,7 +1,5 @@
 """Checks that every echo response contains the payload of its request."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.check.workloads.history import Operation

@@ -3,8 +3,6 @@
 Any other read may be arbitrarily stale, so it cannot prove that a write was lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

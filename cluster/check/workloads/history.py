@@ -25,8 +25,6 @@ or a tuple.
 Messages and elements must be unique within a history (per key for kafka and transactions).
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, Literal
 
 import msgspec

@@ -3,8 +3,6 @@
 In such a history, each value is a `[key, value]` pair, so a read request is `[key, null]`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ Each key of a lease is put only once, so the key vanishes only when the lease en
 because each new leader extends all leases.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ This module converts the history's entries to operations with JSON values, and d
 Histories of registers (keys that each hold one value) are loaded by `cluster.check.operations` instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain, islice

@@ -3,8 +3,6 @@
 A *key* names one log. Keys are converted to strings, as they are in a JSON object.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Hashable, Iterator
 from typing import Any, NamedTuple

@@ -17,8 +17,6 @@ its batches. With "crowd": n, as many identical watches share the stream until t
 Other programs can compact too. So "compacted" is wrong only if a later read shows that the revision is still there.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, Literal

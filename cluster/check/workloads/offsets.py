@@ -20,8 +20,6 @@ The history does not record where a poll starts. Clients are assumed to start at
 after messages that some client has polled.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple

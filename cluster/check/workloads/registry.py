@@ -6,8 +6,6 @@ it. The checkers of transactional workloads also need the *consistency models* t
 To add a workload, follow the docstring of `cluster.user_systems.workloads`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import NamedTuple

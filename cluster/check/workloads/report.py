@@ -5,8 +5,6 @@ For transactions, the witness can be a cycle of dependencies.
 The text is not escaped for any output format.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The result of checking a workload's history: a verdict, anomalies with their witnesses, and metrics."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Sequence
 from enum import StrEnum
 from typing import Any

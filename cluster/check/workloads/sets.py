@@ -9,8 +9,6 @@ anomalies are:
 A read that returns an element twice causes only the warning `duplicate`, because Jepsen converts each read to a set.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Hashable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Checks that no two successful `generate` operations return the same ID."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.check.once import repeats

@@ -3,8 +3,6 @@
 A value's *identity* is a hashable stand-in for it, so that arrays and objects can be dictionary keys and set members.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any, TypeGuard

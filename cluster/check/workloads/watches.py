@@ -14,8 +14,6 @@ All responses together show a part of the true log. As in the Kafka checker, a g
 part has an event in it. Unlike there, events share revisions, deletes are all alike, and a stream has a known start.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Mapping, Sequence
 from itertools import groupby

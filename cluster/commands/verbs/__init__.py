@@ -9,8 +9,6 @@ that all commands share, such as `canonical`, which formats a command as text ag
 Invariant: the example in each verb's help is a valid command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.commands.command import BaseCommand

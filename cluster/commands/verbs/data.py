@@ -1,7 +1,5 @@
 """Client commands: `put` and `get` write and read one key, and `workload` sets the rate of the background load."""
 
-from __future__ import annotations
-
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
 from cluster.commands.quantities import parse_ops_rate

@@ -1,7 +1,5 @@
 """The `messages` command, which turns message recording for the debugger on or off."""
 
-from __future__ import annotations
-
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
 from cluster.commands.verb import DANGER_NONE, Verb

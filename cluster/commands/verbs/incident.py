@@ -3,8 +3,6 @@
 A *failpoint* is a named place in a process's code at which a fault can be triggered.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The `keep` command, which lets a lab outlive its dashboard."""
 
-from __future__ import annotations
-
 from cluster.commands.command import BaseCommand
 from cluster.commands.verb import DANGER_NONE, EVERY_LAB, Verb
 

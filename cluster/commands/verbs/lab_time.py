@@ -1,7 +1,5 @@
 """Commands that control lab time: freeze, resume, run until an event, and slow motion."""
 
-from __future__ import annotations
-
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line, take_targets
 from cluster.commands.quantities import parse_number

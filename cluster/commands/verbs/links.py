@@ -7,8 +7,6 @@ Invariant: a fault affects the clients of servers only if it names `client`, or 
 `refuse` is the exception, because a port cannot be closed to some callers only.
 """
 
-from __future__ import annotations
-
 from itertools import product
 
 from cluster.commands.command import duration_suffix

@@ -3,8 +3,6 @@
 In every command, `for_us` is the fault's duration. 0 selects the default, which `cluster.commands.model` defines.
 """
 
-from __future__ import annotations
-
 from cluster.commands.command import NodeCommand, duration_suffix
 from cluster.commands.dialect import LabKind
 from cluster.commands.line_reader import Line, invalid_quantity, parse_duration_word, take_targets

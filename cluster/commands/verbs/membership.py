@@ -4,8 +4,6 @@ Each class is a parsed command, such as `transfer n2`. Its `canonical` method fo
 `NodeCommand` has the field `targets`, which names the nodes that the command acts on.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Self
 

@@ -1,7 +1,5 @@
 """The commands that degrade links: latency, loss, bandwidth limits and the like."""
 
-from __future__ import annotations
-
 from typing import Self
 
 import msgspec

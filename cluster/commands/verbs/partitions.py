@@ -1,7 +1,5 @@
 """The commands that block links: partitions, isolation, and reset or refused connections."""
 
-from __future__ import annotations
-
 from typing import Self
 
 import msgspec

@@ -4,8 +4,6 @@
 `after` aims a fault at a request: it is a pattern (see `cluster.user_systems.application.patterns`), or "".
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Repair commands: `heal` and `undo` end faults, and `reset` also erases all disks and restarts all nodes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Self

@@ -1,7 +1,5 @@
 """Scripting commands: `every 5s pause any 1s` repeats a command, and `expect leader within 2s` asserts a condition."""
 
-from __future__ import annotations
-
 from typing import Self
 
 import msgspec

@@ -5,8 +5,6 @@
 - `tune` changes gossip and failure detector settings on running nodes.
 """
 
-from __future__ import annotations
-
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, require_parameter

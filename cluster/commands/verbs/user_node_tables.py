@@ -3,8 +3,6 @@
 There are two kinds of such nodes, message nodes and servers, each with its own table of verbs.
 """
 
-from __future__ import annotations
-
 from cluster.commands.dialect import LabKind
 from cluster.commands.verbs import BY_STORED_NAME
 from cluster.commands.verbs.user_nodes import USER_NODE_VERBS

@@ -4,8 +4,6 @@ A lab of built-in nodes never imports this module, so these commands are not par
 `canonical` method formats it as a line that the user could type.
 """
 
-from __future__ import annotations
-
 import re
 from itertools import takewhile
 from typing import Self

@@ -11,8 +11,6 @@ Invariants:
 - Time during which the detector's own process was paused does not count as silence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.core.detect.events import DetectEvent, NodeAssessment, ShadowConvicted, SubjectSnapshot, VerdictChanged

@@ -3,8 +3,6 @@
 Several algorithms assess each subject, but only the *deciding* one (`DetectPolicy.decider`) takes effect.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import Micros, NodeId

@@ -13,8 +13,6 @@ The `form` argument selects the algorithm:
 Invariant: φ is finite, non-negative and non-decreasing in the silence, even for extreme inputs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
 from math import erfc, exp, log, log1p, pi, sqrt

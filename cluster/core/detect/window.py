@@ -4,8 +4,6 @@ The window follows Hayashibara 2004, §IV. The *first estimate* is the interval 
 All sums are integers, so the statistics are identical on every platform and accumulate no rounding error.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from math import isqrt
 

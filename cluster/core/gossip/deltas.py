@@ -4,8 +4,6 @@ If the message is too small for all deltas, the peer's most outdated copies are 
 later round. Space for heartbeats is reserved before keys are added, so large keys cannot starve failure detection.
 """
 
-from __future__ import annotations
-
 from cluster.core.gossip.messages import Delta, Digest, KeyValue
 from cluster.core.gossip.state import EndpointState
 

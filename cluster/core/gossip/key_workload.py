@@ -3,8 +3,6 @@
 Invariant: each key is set once and deleted once. A node that holds a key after its deletion therefore holds stale data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.core.gossip.messages import KeyValue

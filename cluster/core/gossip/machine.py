@@ -14,8 +14,6 @@ Invariants:
   heartbeat is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import ceil, log
 

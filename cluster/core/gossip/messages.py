@@ -5,8 +5,6 @@ An exchange has three messages: `Syn`, `Ack` and `Ack2`.
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import NodeId

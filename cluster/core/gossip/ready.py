@@ -3,8 +3,6 @@
 Each node publishes its own *application keys*, which gossip copies to all other nodes.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.gossip.messages import GossipMessage

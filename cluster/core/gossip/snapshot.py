@@ -1,7 +1,5 @@
 """An immutable copy of one node's gossip state, for debuggers and checkers."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.gossip.messages import KeyValue

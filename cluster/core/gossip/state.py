@@ -11,8 +11,6 @@ Invariants:
 - A deleted key never comes back: keys are not accepted from a copy that has missed a purged tombstone.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import UsageError
 from cluster.core.gossip.messages import Delta, Digest, KeyValue
 from cluster.core.gossip.snapshot import EndpointSnapshot

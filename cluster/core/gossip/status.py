@@ -5,8 +5,6 @@
 Recordings store the fields of these structs by position, so append new fields and give them defaults.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.policy import DetectPolicy, GossipPolicy

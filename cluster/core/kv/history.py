@@ -8,8 +8,6 @@ such change, the current value applies.
 numbered from 0 in revision order, and keep their numbers after a compaction.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from itertools import filterfalse

@@ -6,8 +6,6 @@ Invariants:
 - The format version comes first, and an image of any other version is rejected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import pairwise
 

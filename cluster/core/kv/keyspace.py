@@ -5,8 +5,6 @@ Invariants:
 - Memory is bounded. When the history grows too large, its older half is compacted. A full store rejects puts.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Sequence
 from typing import Final

@@ -9,8 +9,6 @@ Invariant: lease time stops during an election and during a jump of the leader's
 lease in that time.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from cluster.core.kv.ops import Stamped, TimedWrite, encode_command

@@ -8,8 +8,6 @@ Invariants (`lease_clock` enforces the first two):
 - Leases expire in order of deadline, then of ID.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import Micros

@@ -11,8 +11,6 @@ range of a key or a prefix.
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

@@ -12,8 +12,6 @@ retry from a new write. If only the first reply was lost, the write is applied t
 a value that another client has overwritten reappears.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.kv.ops import InSession, OpenSession, Reply, SessionOpened, Write

@@ -14,8 +14,6 @@ Invariants:
   (least recently used first) when a limit is reached.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

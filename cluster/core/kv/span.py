@@ -3,8 +3,6 @@
 Keys are ordered by code point. That is also the order of their UTF-8 bytes, which etcd uses.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 
 _CODE_POINT_MAX = 0x10FFFF

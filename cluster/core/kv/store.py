@@ -6,8 +6,6 @@ Invariants:
 - `digest` is a chained checksum of all applied entries. Replicas must have the same digest at the same index (§5.4.3).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Protocol
 from zlib import crc32

@@ -9,8 +9,6 @@ Invariants:
 - All range reads in a transaction share one size budget, because the reply must fit in one network message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.core.kv.keyspace import REPLY_CHARS_MAX, Keyspace

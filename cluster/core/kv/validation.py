@@ -6,8 +6,6 @@ The result depends only on the operation, so it is the same each time.
 Each `_check_*` function returns an error message, or "" for valid input.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -16,8 +16,6 @@ Invariants:
 - A watch delivers only committed changes. On a follower it can lag, but is never wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -5,8 +5,6 @@ as large as that snapshot. A large store is therefore not rewritten for a few sm
 no more than writing the log (thesis §5.1.2).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import attrgetter
 

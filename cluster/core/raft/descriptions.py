@@ -1,7 +1,5 @@
 """Text for role changes and vote decisions. It is only displayed, so its wording can change freely."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule

@@ -8,8 +8,6 @@ Invariants:
 - Every response to a candidate includes a reason.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import UsageError
 from cluster.core.raft.descriptions import FORCED_TIMEOUT_MS, describe_vote
 from cluster.core.raft.messages import RequestVote, RequestVoteResponse, TimeoutNow

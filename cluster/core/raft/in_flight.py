@@ -7,8 +7,6 @@
 - Leadership transfers: a `LeadershipTransfer`.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.raft.messages import RaftMessage, Snapshot

@@ -13,8 +13,6 @@ Invariants:
 - Without a valid lease, a read falls back to ReadIndex.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from cluster.core.policy import RaftPolicy

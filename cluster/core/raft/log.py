@@ -8,8 +8,6 @@ Invariants:
 - Terms never decrease along the log.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from itertools import accumulate

@@ -8,8 +8,6 @@ Invariants:
 - A leader steps down when its disk stalls or, with CheckQuorum, when a quorum stops responding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -12,8 +12,6 @@ Invariants:
   two leaders could append conflicting changes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
 

@@ -5,8 +5,6 @@ the authenticated connection, never from the message. All types are plain data w
 out of garbage collector tracking (`gc=False`).
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 import msgspec

@@ -7,8 +7,6 @@ As in etcd, the follower is in one of three states:
 - SNAPSHOT: the entries that the follower needs have been compacted, so the leader sends a snapshot instead.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import NamedTuple
 

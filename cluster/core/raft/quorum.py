@@ -9,8 +9,6 @@ Invariants:
 - An empty voter set is ignored. A configuration without voters can decide nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum
 

@@ -12,8 +12,6 @@ Invariants:
 - A context is never reused. In etcd, reused contexts caused stale reads.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from cluster.core.raft.in_flight import ReadRound

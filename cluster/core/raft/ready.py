@@ -17,8 +17,6 @@ the hash that identifies a simulated run.
 No type here has reference cycles, so all opt out of garbage collector tracking.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -4,8 +4,6 @@ Checkers, explanations and views read these codes and fields. The `descriptions`
 must not be parsed. Recordings store the codes, and store fields by position, so add new codes and fields at the end.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

@@ -8,8 +8,6 @@ A leader that removes itself keeps leading until the removal is committed, but n
 then transfers leadership.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.raft.membership import Membership, encode_membership, next_configuration
 from cluster.core.raft.messages import Entry, EntryKind, TimeoutNow

@@ -10,8 +10,6 @@ Invariants, unless an injected bug is enabled:
 - A follower acknowledges only durable entries.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import InvariantViolation
 from cluster.core.raft.messages import (
     AppendEntries,

@@ -3,8 +3,6 @@
 Every role change goes through this table. A transition that it does not list is an invariant violation.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from cluster.core.errors import InvariantViolation

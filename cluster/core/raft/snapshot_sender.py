@@ -5,8 +5,6 @@ Invariants:
 - At most `SNAPSHOT_CHUNKS_MAX` chunks are in flight. A lost chunk is resent after the next heartbeat response.
 """
 
-from __future__ import annotations
-
 from cluster.core.raft.in_flight import SnapshotStream
 from cluster.core.raft.messages import InstallSnapshot
 from cluster.core.raft.state import RaftState

@@ -8,8 +8,6 @@ Invariants:
 - Installing a snapshot never lowers the commit index.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import InvariantViolation
 from cluster.core.raft.in_flight import IncomingSnapshot
 from cluster.core.raft.membership import ConfigurationHistory

@@ -8,8 +8,6 @@ Invariants:
 - `commit` never decreases and never exceeds the last log index.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from operator import attrgetter

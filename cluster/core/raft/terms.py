@@ -13,8 +13,6 @@ Invariant: a node that steps down within a term keeps its vote. Forgetting it wo
 Sources: the Raft paper, §5.1, and Ongaro's thesis, "Consensus: Bridging Theory and Practice".
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import InvariantViolation
 from cluster.core.raft.descriptions import describe_vote
 from cluster.core.raft.messages import (

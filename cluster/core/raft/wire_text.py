@@ -5,8 +5,6 @@ identifies the run. After any change, saved runs would no longer replay identica
 the `descriptions` module.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule

@@ -9,8 +9,6 @@ Invariants:
 - After a log truncation, writes that were already in flight no longer count for the truncated indexes.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from cluster.core.raft.in_flight import HeldMessage, PendingWrite

@@ -5,8 +5,6 @@ Invariants:
 - A cell keeps its original timestamp when hinted handoff, repair or streaming copies it to another replica.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Mapping
 

@@ -6,8 +6,6 @@ Invariants:
   read quorum both before and after the ring change.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 

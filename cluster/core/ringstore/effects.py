@@ -6,8 +6,6 @@ disk and then passes in `Persisted`, to which the replica responds with a `Send`
 Disk writes may complete asynchronously, but the runtime must report them in the order in which they were issued.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

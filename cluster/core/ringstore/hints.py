@@ -8,8 +8,6 @@ Invariants:
 - Replay is started by a timer, not by the replica's recovery.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from cluster.core.ringstore.cells import Cell

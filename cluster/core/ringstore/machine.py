@@ -11,8 +11,6 @@ Invariants:
 - All queues are bounded, and reaching a bound produces an error reply or a trace event.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 

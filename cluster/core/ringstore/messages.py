@@ -3,8 +3,6 @@
 The sender of a request chooses its `id` and never reuses it, even after a restart. A response repeats that id.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

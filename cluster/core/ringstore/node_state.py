@@ -6,8 +6,6 @@ example, `NodeState.send` only appends a `Send` effect to `NodeState.effects`.
 Invariant: data enters `NodeState.rows` only once it is durable, so no read returns data that a crash could lose.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from heapq import heappop, heappush

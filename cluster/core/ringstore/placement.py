@@ -9,8 +9,6 @@ or leave, a node that may gain the range is a *pending replica*. It receives the
 for a natural replica.
 """
 
-from __future__ import annotations
-
 import hashlib
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping

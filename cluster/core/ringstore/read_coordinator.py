@@ -11,8 +11,6 @@ Invariants:
 - A read has no effect other than repair, so a timeout is a definite failure.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.ringstore.cells import EMPTY_ROW, Cell, Row, digest, merge_rows, newer_cells

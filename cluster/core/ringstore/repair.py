@@ -9,8 +9,6 @@ Invariants:
 - Replicas that are down are skipped. Those that do not respond in time are skipped and listed in the trace.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 import msgspec

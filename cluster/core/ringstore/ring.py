@@ -9,8 +9,6 @@ Invariants:
 - Suspicion is not part of the ring. It affects which replicas are contacted, but never which ranges they own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from enum import IntEnum
 

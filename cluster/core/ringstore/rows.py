@@ -3,8 +3,6 @@
 `Placement` numbers the ranges. A leaf's hash is the XOR of the digests of its rows.
 """
 
-from __future__ import annotations
-
 from cluster.core.ringstore.cells import EMPTY_ROW, Cell, Row, digest, merge_rows, newer_cells
 from cluster.core.ringstore.placement import Placement, token_of
 

@@ -4,8 +4,6 @@ Mismatches are reported but not repaired. Diverged replicas cause no request err
 unnoticed.
 """
 
-from __future__ import annotations
-
 from cluster.core.ringstore.messages import DigestCheck, DigestCheckResponse
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import MS, Micros, NodeId

@@ -12,8 +12,6 @@ After a restart of the whole cluster, no node is serving. A node therefore start
 Any other node exits or keeps waiting when the round times out, as `RingstorePolicy.on_no_seed` specifies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.core.policy import RingstorePolicy

@@ -6,8 +6,6 @@ Invariants:
 - Requests to an unresponsive replica are retried. A replica that is marked down is skipped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

@@ -8,8 +8,6 @@ Invariants:
   in the future, because one faulty clock would otherwise drag all others forward.
 """
 
-from __future__ import annotations
-
 from cluster.core.types import SECOND, Micros
 
 # The kinds of clock from which a generator can take its timestamps.

@@ -23,8 +23,6 @@ Limitation: if two nodes remove each other before either removal has spread, the
 removal completes. Preventing this would require a consensus log instead of gossip.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

@@ -9,8 +9,6 @@ Invariants:
 - A hint is stored for each replica that is down or does not respond. Hints do not count as acknowledgements.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.ringstore.cells import Cell

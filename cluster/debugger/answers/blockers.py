@@ -10,8 +10,6 @@ times as fast, and n2 suspects n1 after 400 ms on that clock. The clock accounts
 But the pause outlasts the whole wait, so it is the cause, and the clock only made the suspicion come sooner.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import pairwise

@@ -6,8 +6,6 @@ the trace is incomplete.
 The run's protocols, such as Raft and gossip, add their own details through a `ProtocolSet`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace

@@ -10,8 +10,6 @@ Where a field has a `name=`, that name is its key in the JSON output.
 Invariant: a claim states only what the run's trace shows. Missing data is reported as `TraceIncomplete`.
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Builds the *conclusion* of a `why` answer: its opening sentence, which states the event and its main cause."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.commands import display_command

@@ -3,8 +3,6 @@
 A turn's *protocol events* are notable things that happened in it besides its effects, such as the start of a suspicion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

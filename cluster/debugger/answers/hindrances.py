@@ -3,8 +3,6 @@
 `blockers` defines the terms, and chooses among the results.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from functools import partial

@@ -3,8 +3,6 @@
 An answer is a *chain* of claims that together explain an event. Each claim becomes one line, which is a `Reason`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import groupby
 from typing import Final

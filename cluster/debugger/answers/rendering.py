@@ -4,8 +4,6 @@ The functions marked `singledispatch` are extension points: each protocol regist
 messages, inputs and effects with them.
 """
 
-from __future__ import annotations
-
 import re
 from functools import singledispatch
 from typing import Final

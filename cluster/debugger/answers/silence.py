@@ -6,8 +6,6 @@ A fault is listed only if it lost or delayed one of the messages, or affected th
 nodes at the time. Faults are not ranked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Lists what happened at one step of a trace, for the debugger's output."""
 
-from __future__ import annotations
-
 from cluster.core.raft.ready import Persisted
 from cluster.debugger.answers import claims
 from cluster.debugger.answers.claim_builders import (

@@ -4,8 +4,6 @@ A checker reports a violation with a one-line summary. It may add a *proof*: a l
 in term 3" and "n2 became leader in term 3".
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

@@ -4,8 +4,6 @@ A chain is a list of claims. It leads from a turn back to a timer, client, opera
 because each cause is older than its effect.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

@@ -4,8 +4,6 @@ For example, `why role leader` at step 900 lists the causes of the last election
 `Claim` is one line of the answer, and `nodes` is always the list of all nodes in the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from cluster.core.effects import FORGET, OperatorCommand

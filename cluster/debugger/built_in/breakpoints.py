@@ -6,8 +6,6 @@ A node can stop only on events that it observes while it handles an input. It ca
 a fault. Roles follow the node's own view: `from leader` means the leader that it currently follows.
 """
 
-from __future__ import annotations
-
 from cluster.commands.words import split
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse

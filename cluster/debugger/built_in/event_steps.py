@@ -1,7 +1,5 @@
 """Assigns the events of a recording to the steps of its trace, for the debugger's pictures."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from operator import itemgetter

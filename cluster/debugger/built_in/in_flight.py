@@ -4,8 +4,6 @@ Messages have no ids on the wire, so they are matched by sender, receiver and co
 the order of sending: nothing else distinguishes them, and nothing depends on the choice.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from cluster.core.gossip.messages import GossipMessage

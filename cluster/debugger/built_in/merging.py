@@ -7,8 +7,6 @@ step of the trace, and so do lab events such as faults.
 The input is sorted by the host's clock. All nodes share that clock, so a message is always received after it is sent.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 from typing import Final

@@ -1,7 +1,5 @@
 """The protocols that the debugger can explain on faultline's built-in nodes, whether real or simulated."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.debugger.detector.explainer import DetectorExplainer

@@ -9,8 +9,6 @@ Invariants:
 - Memory is bounded: while the cluster runs, the older half of a full trace is discarded. Steps keep their numbers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

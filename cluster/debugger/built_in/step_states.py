@@ -4,8 +4,6 @@ The role, the log and the failure detector's state come from the same records as
 and gossip versions keep their reported values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 from typing import NamedTuple

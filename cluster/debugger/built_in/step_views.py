@@ -7,8 +7,6 @@ the step (see `step_states`).
 Invariant: the view of a step does not depend on the steps that were viewed before it.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_right
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """`TraceClock`: converts the host's clock to *trace time*, which starts at 0 and stops while the lab is frozen."""
 
-from __future__ import annotations
-
 from array import array
 from collections import deque
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ An example is "n1 began to suspect n3". There, n1 is the observer (the field `no
 All durations are measured on the observer's clock.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import Micros, NodeId

@@ -1,7 +1,5 @@
 """Concludes why a node is, was or is not suspected."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.commands.verbs import CLOCK_FAULTS

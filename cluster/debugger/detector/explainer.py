@@ -4,8 +4,6 @@ Users can search for two events: `suspected`, when a node begins to suspect that
 stops.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

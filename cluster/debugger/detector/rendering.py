@@ -3,8 +3,6 @@
 Importing this module registers its renderers with `answers.rendering`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.detect.phi import PHI_TENTHS_MAX

@@ -5,8 +5,6 @@ consists of the newest snapshot of each subject. A snapshot that predates the la
 that update: for example, the age of the subject's last heartbeat grows.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

@@ -4,8 +4,6 @@ Invariant: all numbers come from the detector's state as recorded at the explain
 does not alter an explanation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -9,8 +9,6 @@ Invariants:
 - Rows are in causal order: no cause is below its effect, and each node's inputs keep their order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Hashable, Iterable
 from itertools import takewhile
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 A row covers one or more steps of the run. For example, the four vote requests of one broadcast share a row.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Container
 

@@ -6,8 +6,6 @@ as collapsible are folded. They are of two kinds:
 - *Background* rows, such as gossip, are never drawn individually. They are included in the next fold.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from copy import copy

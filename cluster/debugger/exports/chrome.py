@@ -8,8 +8,6 @@ Invariant: slices on a track never partly overlap. Perfetto attaches each end of
 time, which must be the slice of the right turn.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The result of exporting a run from the debugger as Mermaid, ShiViz, Chrome trace, SVG or HTML."""
 
-from __future__ import annotations
-
 import msgspec
 
 

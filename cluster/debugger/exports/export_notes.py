@@ -1,7 +1,5 @@
 """Hints printed after an export: which viewer opens the file, and what was left out of it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

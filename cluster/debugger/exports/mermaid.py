@@ -6,8 +6,6 @@
 - GitHub shrinks a wide diagram to fit the page. Arrow labels are wrapped into short lines to keep the diagram narrow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import groupby
 from typing import Final

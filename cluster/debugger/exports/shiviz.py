@@ -9,8 +9,6 @@ Each exported event is one turn. It takes two lines, its text and its vector clo
   delimiter is empty, because the file has only one run.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Final

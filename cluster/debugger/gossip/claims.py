@@ -3,8 +3,6 @@
 In a claim, `subject` publishes the state, `node` holds a copy of it, and "this step" is the inherited field `step`.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

@@ -1,7 +1,5 @@
 """Concludes how a rumor reached a node, or why it has not."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 

@@ -1,7 +1,5 @@
 """The debugger's plug-in for gossip, which answers commands such as `why rumor` and `show n1 gossip`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 The subject is the node that produced the heartbeat. Heartbeats are ordered by (generation, heartbeat number).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.types import NodeId, sorted_by_number

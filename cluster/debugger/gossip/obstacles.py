@@ -5,8 +5,6 @@ heartbeat, key or rumor in question is called *informed*. An *obstacle* is lost 
 may have kept a node uninformed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import takewhile
 from typing import Final

@@ -4,8 +4,6 @@ Importing this module registers its functions with `answers.rendering`. The rend
 while identifiers use `rumour`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -4,8 +4,6 @@ A node is *infected* in the turn in which it starts or learns the rumor. The *or
 rumor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain, islice, takewhile
 from typing import Final

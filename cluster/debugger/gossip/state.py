@@ -4,8 +4,6 @@ The state has one *endpoint* per known node: a copy of that node's heartbeat and
 `endpoints_at(trace, "n1", 500)["n3"]` is what n1 knew about n3 at the end of step 500.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.gossip.snapshot import EndpointSnapshot

@@ -4,8 +4,6 @@ An *update* is either a complete snapshot of the protocol's state on one node, o
 is the last snapshot with the later changes applied.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TypeVar
 

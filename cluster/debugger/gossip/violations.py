@@ -6,8 +6,6 @@ A violation concerns the *owner* of a state and the *holder* of a wrong copy (an
 compares the holder's copy with the owner's own copy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise
 

@@ -8,8 +8,6 @@ In real time, nothing is stretched, so a flight stays on screen after its messag
 not stretched readable, only one of each weight is drawn per link and flight time. `Clip.omitted` has the others.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterator, Sequence
 from math import inf

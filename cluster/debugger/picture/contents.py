@@ -3,8 +3,6 @@
 Keys and values are shortened for drawing, except by `Exchange.describe_reply`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """`Emphasis`: the messages and log entries that a caption names, so that the picture can make them stand out."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Chooses the period and the focus of an instant replay: an election, a suspicion, a rumor or a write."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection
 from typing import Final

@@ -1,7 +1,5 @@
 """`Focus`: selects the messages that a picture shows, and labels them."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import ClassVar, Final
 

@@ -1,7 +1,5 @@
 """`Film`: computes the frame of a clip at any screen time."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads what a picture shows of each node from the trace: its role, timer, votes and log, or its gossip state."""
 
-from __future__ import annotations
-
 from itertools import chain, takewhile
 
 import msgspec

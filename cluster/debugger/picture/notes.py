@@ -1,7 +1,5 @@
 """Lists the notes of a clip: faults, timeouts, votes, suspicions and the other events that its picture is about."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from operator import attrgetter
 from typing import Final, NamedTuple

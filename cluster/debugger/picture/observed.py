@@ -1,7 +1,5 @@
 """The moving picture of user-supplied nodes, whose messages are known only by type, and whose state is optional."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Explains why a Raft leader has not received the acknowledgements that would commit an entry."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.effects import FromPeer

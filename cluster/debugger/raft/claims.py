@@ -5,8 +5,6 @@ A claim describes the run just after the step in its `step` field.
 The modules `election_claims` and `entry_claims` have the claims about elections and log entries.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.raft.reasons import RoleReason, VoteReason

@@ -4,8 +4,6 @@ The answer says whether the entry is committed, which voters have it on disk, an
 previously held other entries at that index, the answer ends by explaining why those entries were removed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.effects import FromPeer

@@ -1,7 +1,5 @@
 """Concludes why a Raft node changed its role, voted, truncated its log, or did or did not commit an entry."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.raft.descriptions import describe_vote

@@ -4,8 +4,6 @@ Leaders report their configuration during a turn. A function returns None if the
 for example because a part of the trace is missing.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.raft.membership import Membership

@@ -1,7 +1,5 @@
 """Describes log entries, client operations and membership changes as text."""
 
-from __future__ import annotations
-
 from cluster.core.kv.ops import Stamped, decode_command
 from cluster.core.raft.membership import decode_membership
 from cluster.core.raft.messages import Entry, EntryKind

@@ -5,8 +5,6 @@ that the line refers to. `selected_message_id` is the message that the debugger 
 `name=` is its key in the serialized claim.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.raft.reasons import VoteReason

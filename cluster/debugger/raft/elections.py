@@ -4,8 +4,6 @@ For example, `why role leader` lists the votes that the new leader received, and
 its campaign.
 """
 
-from __future__ import annotations
-
 from cluster.core.effects import OperatorCommand
 from cluster.core.raft.messages import (
     AppendEntries,

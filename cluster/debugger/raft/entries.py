@@ -4,8 +4,6 @@ An entry is identified by index and term, because an index can hold different en
 is unknown, for example because the entry was appended before tracing began.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import NodeId

@@ -6,8 +6,6 @@ highlights for the line.
 An entry is *synced* once it is durable on a node's disk. Section numbers (§) refer to the Raft paper.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

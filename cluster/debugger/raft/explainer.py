@@ -3,8 +3,6 @@
 The base class `Explainer` documents the attributes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from typing import ClassVar, cast
 

@@ -4,8 +4,6 @@ A node wins if it runs, its timer expires, its disk stores the new term, and the
 its next timeout. Elections are held up for as long as every voter lacks one of these.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Final

@@ -4,8 +4,6 @@ The two lead to each other. Followers may time out because their leader stepped 
 followers that timed out began a newer term. Each such step goes back in time, and the last one reaches the faults.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Looks up who led a Raft cluster at a step of a trace, who the voters were, and how a leader's term ended."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId, sorted_by_number

@@ -6,8 +6,6 @@ The terms are run-length encoded. A *run* is a range of consecutive entries with
 term). For example, `((1, 1), (5, 2))` means that entries 1 to 4 have term 1, and the later entries have term 2.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from operator import attrgetter, itemgetter

@@ -5,8 +5,6 @@ reach a majority of working disks. The explanation has two parts: how that leade
 what has held up the elections since (`failed_elections`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.raft.quorum import majority

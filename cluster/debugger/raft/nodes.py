@@ -5,8 +5,6 @@ For example, a stale read is explained by the writes and reads of that key, and 
 States are as of `step`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final

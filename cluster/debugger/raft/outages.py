@@ -3,8 +3,6 @@
 If a question comes when there is no outage, it is about the last one. Clients that send nothing are not an outage.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from cluster.core.types import Micros

@@ -4,8 +4,6 @@ A pattern names a kind of message, such as `RequestVote`, or an event with an op
 `commit 21` or `put k0`. Each event in `RAFT_EVENTS` has a predicate, which tests whether a turn matches the pattern.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.kv.ops import Cas, Get, Put

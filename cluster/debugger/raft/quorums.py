@@ -5,8 +5,6 @@ Only the steps up to and including `until_step` are considered.
 An entry is identified by index and term. Term 0 means unknown, as for an entry that was appended before tracing began.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.core.raft.quorum import majority

@@ -4,8 +4,6 @@ Index and term identify an entry in every log (Raft §5.3), so any message that 
 that no traced message carried is shown as unknown.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.effects import FromPeer

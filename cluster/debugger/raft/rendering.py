@@ -3,8 +3,6 @@
 Importing this module registers its functions with `answers.rendering`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.raft.descriptions import describe_role_change, describe_vote

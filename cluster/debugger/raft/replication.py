@@ -6,8 +6,6 @@ and syncs it at step 880", where m906 is a message.
 The description ignores the steps after `until_step`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.effects import FromPeer

@@ -1,7 +1,5 @@
 """Explains why the other candidates of a Raft election lost."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 from typing import Final

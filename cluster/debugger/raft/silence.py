@@ -3,8 +3,6 @@
 The possible causes are lost messages and faults.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

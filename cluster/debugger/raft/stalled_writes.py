@@ -1,7 +1,5 @@
 """Explains why a Raft cluster commits no writes: it has no leader, or the leader lacks a majority or any requests."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Summarizes Raft messages, client operations, effects and node states for the debugger's explanations."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.effects import ClientBatch, FromClient

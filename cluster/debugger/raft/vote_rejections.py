@@ -3,8 +3,6 @@
 For example, if the node had already voted, the answer includes the message or timer that caused the earlier vote.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.raft.ready import VoteDecided

@@ -1,7 +1,5 @@
 """`EventType`: declares an event that the user can search for, such as the commit in `find commit 21`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 from typing import TYPE_CHECKING

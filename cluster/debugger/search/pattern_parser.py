@@ -4,8 +4,6 @@ For example, `role leader of n4` matches n4 becoming leader, and `RequestVote fr
 requests. Each protocol that the nodes run, such as Raft, defines its own message and event names (see `ProtocolSet`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from copy import deepcopy

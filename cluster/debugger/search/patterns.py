@@ -4,8 +4,6 @@ For example, `to RequestVote from n4` goes to the next delivery of a vote reques
 crashes. The module `pattern_parser` defines the syntax.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache

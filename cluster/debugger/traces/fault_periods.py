@@ -4,8 +4,6 @@ A fault that is still active at the end of the trace lasts until its deadline. A
 pause of 2 s would have caused a suspicion on its own, although the suspicion came after 100 ms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ The nodes come first, by number. A run of user-supplied nodes also has clients a
 which follow the nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

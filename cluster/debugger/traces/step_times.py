@@ -3,8 +3,6 @@
 The times of old steps can be discarded to keep memory bounded.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable

@@ -10,8 +10,6 @@ Whenever a process starts, or tracing begins on a running process, a *snapshot t
 Invariant: the trace only grows, in chronological order, so the result of a query about past steps stays true.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from operator import attrgetter, itemgetter

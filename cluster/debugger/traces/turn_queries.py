@@ -1,7 +1,5 @@
 """Small queries on turns that several protocols share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import TypeVar

@@ -8,8 +8,6 @@ sends it, and n2 receives it. In a simulated run, the second turn includes the c
 Invariant: in the trace, every message is sent before it is delivered or lost.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Sequence
 from itertools import takewhile

@@ -6,8 +6,6 @@ and offsets. A value therefore does not count as the whole value of an unrelated
 A body can also hold a value in an encoding, such as base64 or an array of bytes, in which no search finds it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, Final, NamedTuple

@@ -11,8 +11,6 @@ The router infers causes from the traffic, and roles too unless the nodes report
 A field's `name=` is its key in JSON output.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

@@ -5,8 +5,6 @@ would lead to an unrelated message, such as a client's read. The chain therefore
 the answer continues with what had happened to the previous leader's messages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import Final

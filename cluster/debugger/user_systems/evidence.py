@@ -1,7 +1,5 @@
 """What a run of user-supplied nodes reports besides its trace: stderr output, the witness, and what was not logged."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Lists what one user-supplied node did during a period of the trace: its messages, its losses and its stderr."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterator, Sequence

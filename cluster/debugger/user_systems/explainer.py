@@ -6,8 +6,6 @@ For example, if n1 sends m7 just after receiving m5, then m5 caused m7. "Observe
 A `Turn` is a step at which a node receives a message, sends messages or changes its role or state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from functools import partial
 from typing import Final

@@ -1,7 +1,5 @@
 """Finds the messages of a witness in a recording from a release that stored the witness only as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from cluster.debugger.traces.trace import RunTrace

@@ -7,8 +7,6 @@ A line about a `Turn` has two parts, which are rendered separately:
 Importing this module registers the functions with `answers.rendering`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

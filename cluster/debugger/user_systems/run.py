@@ -8,8 +8,6 @@ Invariants:
 - Memory is bounded: while the lab runs, the older half of a full trace is discarded. Steps keep their numbers.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from functools import cached_property
 from operator import itemgetter

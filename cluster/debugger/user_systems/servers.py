@@ -3,8 +3,6 @@
 A server's traffic is not decoded, so nothing here links an operation or a log line to a packet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 Single fields are also available from `RunTrace.value`, under the names that `StateChanged.changes` gives them.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from operator import attrgetter
 from typing import Final

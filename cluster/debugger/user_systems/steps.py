@@ -1,7 +1,5 @@
 """Finds the debugger's step for each line of a story."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.debugger.traces.trace import RunTrace

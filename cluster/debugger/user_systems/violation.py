@@ -4,8 +4,6 @@ The answer lists the causes that experiments have found, the evidence of the vio
 leader changes, crashes, pauses and drops that preceded it. If the logs are incomplete, the answer says so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import Final

@@ -4,8 +4,6 @@ The *server* of an operation is the node that executed it. That is the node that
 forwarded the request.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """Explains an application's failed check by something other than a fault: its own output, lateness or a stop signal."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec.structs import replace

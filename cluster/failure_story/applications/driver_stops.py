@@ -12,8 +12,6 @@ The signal can explain "A220 was never confirmed", but not the same finding abou
 `cluster.user_systems.sim.search.driver_stops`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum, auto
 from typing import NamedTuple

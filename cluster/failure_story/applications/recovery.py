@@ -1,7 +1,5 @@
 """Describes an application that never recovered: the last success of a kind of request, and its failures since."""
 
-from __future__ import annotations
-
 from cluster.core.types import SECOND
 from cluster.failure_story.diagnosis import LateResult
 from cluster.failure_story.model import FailureStory, StoryLine

@@ -4,8 +4,6 @@ The clues are the requests with the ID that the check has printed (`request_ids`
 (`request_context`), and overlapping updates (`request_races`).
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from enum import IntEnum, auto

@@ -11,8 +11,6 @@
 Each function takes all requests of the run, in the order in which they were sent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from cluster.core.types import MS, SECOND, Micros

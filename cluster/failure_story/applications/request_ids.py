@@ -1,7 +1,5 @@
 """Finds the ID that a failed check names, as in "order 5ae301 was charged twice", and the requests that contain it."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Sequence

@@ -9,8 +9,6 @@ The usual protections leave no such pattern. With a lock, the second read return
 the second write has another result, and with `WATCH` or a serializable transaction, it is rolled back.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Invariant: a remark calls something complete or absent only if no cut, masked or missing record can contradict it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 

@@ -2,8 +2,6 @@
 
 # allow-file(prose): shortens SQL
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@
 `request_remarks` word them. They read the facts that the decoders have recorded, and never interpret a statement.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace

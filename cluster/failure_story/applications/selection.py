@@ -1,7 +1,5 @@
 """`CheckSelection`: chooses the faults of a story whose proof is only the output of an application's check."""
 
-from __future__ import annotations
-
 from cluster.failure_story.applications.checks import CheckStory, describe_check
 from cluster.failure_story.applications.request_choice import Link
 from cluster.failure_story.model import StoryLine

@@ -1,7 +1,5 @@
 """`python -m cluster.lab.node SPECFILE` runs one node from a msgpack `NodeSpec` file, without the lab's fork server."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

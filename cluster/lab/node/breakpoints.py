@@ -13,8 +13,6 @@ Invariants:
 - On resume, the matching message is handled or dropped. It never triggers a breakpoint twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

@@ -11,8 +11,6 @@ Invariants:
   frame if they fit.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -13,8 +13,6 @@ While the debugger traces the lab, the node also sends turn reports.
 Invariant: EOF on this connection ends the process immediately, so no node outlives its supervisor.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Invariant: a datagram that is not signed with the run's secret, or is addressed to another node, is counted and dropped.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final, Protocol, cast

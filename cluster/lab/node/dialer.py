@@ -4,8 +4,6 @@ A connection carries messages in one direction only; the peer replies on its own
 from 10 ms to 500 ms with jitter, so that a restarted node is not hit by all its peers at once.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final, cast
 
@@ -58,7 +56,7 @@ class Dialer:
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
                 await loop.create_connection(lambda: connection, self._identity.host, self._identity.members[self.peer])
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             return False  # the peer is down; the caller retries
         try:
             await connection.gone

@@ -10,8 +10,6 @@ other nodes had is lost.
 A failed recovery removes what it created, so that it can be retried.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterable
 from contextlib import suppress

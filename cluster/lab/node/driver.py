@@ -12,8 +12,6 @@ Invariants:
 - If the replica fails an internal check, the process ends before it sends anything else.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Errors that prevent a node from starting. Each message is a single line for the operator."""
 
-from __future__ import annotations
-
 from cluster.core.errors import FaultlineError
 
 

@@ -9,8 +9,6 @@ Invariants:
 - When a link is healed, its delayed messages are released immediately, in the order in which they were sent.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import defaultdict
 from collections.abc import Callable, Iterable

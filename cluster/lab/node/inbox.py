@@ -12,8 +12,6 @@ Invariants:
 - Cancellations of a watch are never dropped. The number of watches is limited.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final, TypeVar
 

@@ -10,8 +10,6 @@ Invariants:
 - The other side must send nothing but its proof until the node has sent `Accepted`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import socket

@@ -7,8 +7,6 @@ Invariants:
 - The new log's term is one higher than the last readable term, because the node's last vote may have been lost.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from itertools import count

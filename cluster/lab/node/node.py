@@ -8,8 +8,6 @@ Invariants:
 - `stop` releases all resources, so the node can be restarted from its directory in this process or another.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

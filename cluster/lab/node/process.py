@@ -9,8 +9,6 @@ Exit codes:
 Invariant: when the control connection closes, the process exits within milliseconds, without waiting for the disk.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -8,8 +8,6 @@ The recorder wraps the replica only while recording is on, so there is no overhe
 Invariant: a turn is reported before its messages are sent, so the report survives a kill right after the send.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The state that a node recovers from its disk at startup."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.raft.messages import Entry, HardState, Snapshot

@@ -4,8 +4,6 @@ A sample is a Raft heartbeat and its response, or a gossip SYN and its ACK. At m
 pending. Samples are smoothed as in TCP (RFC 6298), with a weight of 1/8.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.gossip.messages import Ack, GossipMessage, Syn

@@ -9,8 +9,6 @@ For example, if entry 50 of 100 is damaged and there is no snapshot, entries 1 t
 The log's directory is not modified, and must not be in use.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path

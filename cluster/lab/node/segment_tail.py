@@ -9,8 +9,6 @@ Invariants:
   stay the same, so an interrupted write can damage only new data.
 """
 
-from __future__ import annotations
-
 import errno
 import mmap
 import os

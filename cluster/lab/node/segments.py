@@ -9,8 +9,6 @@ Invariants:
 - The directory is locked while the log is open.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import secrets

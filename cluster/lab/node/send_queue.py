@@ -8,8 +8,6 @@ Invariants:
   kept, in order.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

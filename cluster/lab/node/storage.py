@@ -13,8 +13,6 @@ Invariants:
   succeed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import queue
 import statistics

@@ -6,8 +6,6 @@ Invariants:
 - A broadcast message is encoded once, and each `flush` makes at most one socket write per peer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Rate-limited node warnings. Every warning is counted, and at most one per second is logged."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Final

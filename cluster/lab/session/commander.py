@@ -3,8 +3,6 @@
 Invariant: every wait ends when the lab stops.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

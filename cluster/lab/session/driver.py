@@ -3,8 +3,6 @@
 A run ends with the *final check*: all faults are healed, and the lab verifies that no acknowledged write was lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 

@@ -1,7 +1,5 @@
 """Checks a client history with the checker of its workload."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext

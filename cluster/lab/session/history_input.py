@@ -1,7 +1,5 @@
 """Opens a client history from a file, standard input, a string or a recording."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Generator, Iterator
 from contextlib import closing, suppress

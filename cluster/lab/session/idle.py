@@ -1,7 +1,5 @@
 """The `Session` to use when no lab is running."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

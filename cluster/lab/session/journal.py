@@ -9,8 +9,6 @@ Invariants:
 - A file is never overwritten. Its writer locks it, if the file system supports locks.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import stat

@@ -9,8 +9,6 @@ Invariants:
 - If the supervisor dies unexpectedly, this client removes the lab's run directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import getpass
 import signal
@@ -390,7 +388,7 @@ def _kill_command_hint(run_dir: Path) -> str:
     """Return a hint on how to kill an unresponsive supervisor and its lab, or "" if its pid is unknown."""
     try:
         return f"; if it stays unresponsive, stop it with kill -9 {int((run_dir / rundir.PID_NAME).read_text())}"
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 
@@ -401,5 +399,5 @@ def _remove_stale_run_dirs(run_dir: Path) -> None:
 def _default_client_name() -> str:
     try:
         return getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return "you"

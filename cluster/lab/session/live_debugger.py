@@ -9,8 +9,6 @@ While the lab runs, the nodes report what they do. Their reports form the trace.
 steps, but the lab cannot return to them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager

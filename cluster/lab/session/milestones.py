@@ -4,8 +4,6 @@ The supervisor writes them as a recording in the run directory. A dashboard ther
 them all even if it attached late or was suspended. A healthy lab adds nothing to the file.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -8,8 +8,6 @@ A place in the recording is given either as a *playback time*, measured from the
 *event count*, the number of events that have been applied to the view.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

@@ -8,8 +8,6 @@ end when the UI exits.
 Invariant: the screen changes only in response to an event, never because a command was submitted.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Protocol
 

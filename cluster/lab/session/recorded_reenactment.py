@@ -1,7 +1,5 @@
 """Reads what a re-enactment, or a saved script, needs from the recording of a lab."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.core.types import Micros

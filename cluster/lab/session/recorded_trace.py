@@ -3,8 +3,6 @@
 Built-in nodes record a trace only after the command `messages on`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.errors import ProtocolError, UsageError

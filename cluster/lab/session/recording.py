@@ -8,8 +8,6 @@ A damaged frame is skipped, and a truncated file is read up to its last complete
 reports what is missing.
 """
 
-from __future__ import annotations
-
 import bisect
 import os
 from collections import Counter

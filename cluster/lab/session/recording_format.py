@@ -18,8 +18,6 @@ A frame is *damaged* if its checksum is wrong or it cannot be decoded. An event 
 comes from a newer release, and is skipped and reported.
 """
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections.abc import Mapping

@@ -6,8 +6,6 @@ lower priority than the lab's nodes, which would hold an election if they had to
 The worker reads a `ReenactmentRequest` from stdin, and writes one `_Reply` per line. It exits when its parent does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

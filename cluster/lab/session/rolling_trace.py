@@ -6,8 +6,6 @@ compressed in segments, and the debugger reads only the segments that a question
 An *item* is a batch of reports or a lab event. Its *position* is its number in order of arrival.
 """
 
-from __future__ import annotations
-
 import zlib
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Sequence

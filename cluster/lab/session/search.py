@@ -6,8 +6,6 @@ Invariants:
   one. The minimum distance is the recording's duration divided by `POSITIONS_MAX`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 The supervisor reads a `LabSpec`, and responds with `StartupSucceeded` or `StartupFailed`.
 """
 
-from __future__ import annotations
-
 from typing import BinaryIO
 
 import msgspec

@@ -1,7 +1,5 @@
 """`TraceReader`: merges a period of a `RollingTrace` into a run that the debugger or the moving picture can query."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -6,8 +6,6 @@ A slow client must not block the lab, so each client has a bounded queue (`Pendi
 client is disconnected.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

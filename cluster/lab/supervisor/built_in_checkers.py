@@ -5,8 +5,6 @@
 - The monitors each check one protocol invariant, such as one leader per term, mostly from the nodes' events.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 

@@ -6,8 +6,6 @@ decided, "unknown".
 Invariant: no check relies on a node's own assessment of its safety.
 """
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 The supervisor sends each client settings and requests, and receives the history of the client's operations.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

@@ -8,8 +8,6 @@ Invariants:
 - An event that fails validation is dropped with a warning. The node stays connected.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable

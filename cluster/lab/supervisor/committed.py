@@ -8,8 +8,6 @@ Invariants:
 - Commits never wait for this file, and a missing or damaged file never causes a violation.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

@@ -8,8 +8,6 @@ Invariants:
 - The data buffered for a peer that does not read is bounded.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Protocol

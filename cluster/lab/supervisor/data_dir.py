@@ -8,8 +8,6 @@ Invariants:
   its initial voters from their logs.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import stat
@@ -205,7 +203,7 @@ def _read_node_disk(directory: Path) -> tuple[wal_replay.Replay, Snapshot | None
                 segment_files.read_segment(log, path, last=path == paths[-1])
         with suppress(CorruptLog):
             snapshot = snapshot_files.read_newest(directory)
-    except (NewerFormat, OSError):
+    except NewerFormat, OSError:
         return None
     return log, snapshot
 

@@ -4,8 +4,6 @@ Invariant: the supervisor forwards trace batches (records of the inputs that a n
 contents.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.clock.monotonic import now_us

@@ -5,8 +5,6 @@ Invariants:
 - Events that originate in the supervisor, such as faults, are timestamped there, so they all use one clock.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -9,8 +9,6 @@ Invariants:
 - A slow command (`put`, `reset`, a request to the leader) never delays the next one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

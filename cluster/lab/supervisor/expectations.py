@@ -7,8 +7,6 @@ identifies the expectations that it started.
 Invariant: if an expectation is not met, the check named "expectations" is violated for the rest of the run.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Sequence
 

@@ -3,8 +3,6 @@
 The fault plan is sent to the nodes, which apply it themselves.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 

@@ -9,8 +9,6 @@ Invariants:
 - A node that exits by itself stays down until an operator restarts it. An automatic restart would hide the failure.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Callable, Iterable

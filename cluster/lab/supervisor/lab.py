@@ -4,8 +4,6 @@ Each component manages one concern, such as the processes, the faults or the wor
 `EventHub`. A component receives its collaborators in its constructor, and has no reference to the `Lab`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

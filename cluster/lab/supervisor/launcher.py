@@ -4,8 +4,6 @@ The lab's `Fleet` starts and signals the processes. For each start, the fleet re
 parameters for starting that process.
 """
 
-from __future__ import annotations
-
 import shutil
 import signal
 from contextlib import suppress

@@ -5,8 +5,6 @@ Invariants:
 - A command's timeout is measured in lab time. A freeze therefore never fails a command.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.clock.monotonic import now_us

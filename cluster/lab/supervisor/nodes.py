@@ -9,8 +9,6 @@ Invariants:
   the newest plan when it reads again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Builds `LabOpened`, the first event that a lab emits. It describes the lab's configuration."""
 
-from __future__ import annotations
-
 import time
 
 from cluster import __version__

@@ -1,7 +1,5 @@
 """Counts a cluster's client operations, and measures their latency and the periods in which none succeeded."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.check.availability import GapMeter

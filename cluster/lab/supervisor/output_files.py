@@ -1,7 +1,5 @@
 """Writes a lab's output files: the client history, the milestones, and the optional recording for replay."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 

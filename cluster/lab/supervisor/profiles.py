@@ -1,7 +1,5 @@
 """Validates a `LabSpec` (the options of a lab), and derives its nodes, voters and `Policy`."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.commands.settings import check_bug_names, with_bugs

@@ -4,8 +4,6 @@ An `every` command is tracked like an active fault: it has an ID, is ended by `h
 the lab is frozen.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from cluster.clock.lab_clock import LabClock

@@ -8,8 +8,6 @@ Invariants:
   socket file is removed.
 """
 
-from __future__ import annotations
-
 from cluster.clock.lab_clock import REAL_TIME_SPEED
 from cluster.clock.monotonic import now_us
 from cluster.lab.supervisor.attach import LabAttachServer

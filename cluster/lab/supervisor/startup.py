@@ -3,8 +3,6 @@
 The remaining stages start the non-voting nodes and the workload, and send a rumour.
 """
 
-from __future__ import annotations
-
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, Micros
 from cluster.lab.supervisor.lab import Lab

@@ -1,7 +1,5 @@
 """Freezes, resumes and slows down a whole lab: its clock, its processes and the end times of its faults."""
 
-from __future__ import annotations
-
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import Micros, NodeId, Role

@@ -9,8 +9,6 @@ Each command is stored as an *edit*, and the policies are computed by applying t
 setting overrides an earlier one. `undo` removes one `tune` edit, and leaves the others in force.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.clock.monotonic import now_us

@@ -1,7 +1,5 @@
 """Controls a lab's client workload: its rate, and the check that acknowledged writes survived the faults."""
 
-from __future__ import annotations
-
 import asyncio
 from math import ceil
 

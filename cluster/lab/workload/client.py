@@ -10,8 +10,6 @@ Invariants:
 - A read without a response is recorded as `fail`, since it has no effect. A write without a response is `info`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterable

@@ -6,8 +6,6 @@ Invariants:
 - A request is sent at most once.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final, cast
 

@@ -8,8 +8,6 @@ Invariants:
 - EOF ends the process at once, so that no client outlives its supervisor.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import cast

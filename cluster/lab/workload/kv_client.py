@@ -7,8 +7,6 @@ The outcome of a write is "ok" if it was applied, "fail" if it certainly was not
 if the first attempt times out and a node rejects the retry, the outcome is "unknown".
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 

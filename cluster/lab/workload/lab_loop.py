@@ -1,7 +1,5 @@
 """An asyncio event loop whose sleeps and timeouts run on lab time."""
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 

@@ -3,8 +3,6 @@
 The operations use hot keys and slots, and never write the same value twice.
 """
 
-from __future__ import annotations
-
 import hashlib
 
 import msgspec

@@ -3,8 +3,6 @@
 The process exits when its connection to the cluster's supervisor closes. Its request rate and timeouts use lab time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

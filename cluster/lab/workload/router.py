@@ -9,8 +9,6 @@ Invariants:
 - If no known voter responds, the other nodes are tried, because membership changes may have replaced all voters.
 """
 
-from __future__ import annotations
-
 from cluster.core.kv.ops import Operation, Reply, Watch
 from cluster.core.types import MS, Micros, NodeId, Rng
 from cluster.lab.workload.connection import Connection

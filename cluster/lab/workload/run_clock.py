@@ -9,8 +9,6 @@ Measure durations with this module or with the event loop's time. After `loop_wi
 both exclude freezes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

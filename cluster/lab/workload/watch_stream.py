@@ -6,8 +6,6 @@ Invariants:
 - A stream always ends with a reply: "ok" if closed, "fail" with the node's reason, or "unknown" on a lost connection.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

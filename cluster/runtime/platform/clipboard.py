@@ -1,7 +1,5 @@
 """Chooses the command that copies text to the system clipboard."""
 
-from __future__ import annotations
-
 import os
 
 from cluster.runtime.platform.system import IS_MACOS

@@ -1,7 +1,5 @@
 """Reads the kernel's count of failed TCP connection attempts. A closed port has no counter of its own."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 
@@ -12,5 +10,5 @@ def count_failed_connects(pid: int | str = "self") -> int | None:
         names, values = (line.split()[1:] for line in lines if line.startswith("Tcp:"))
         counters = dict(zip(names, map(int, values), strict=True))
         return counters["AttemptFails"] if counters["ActiveOpens"] else None  # a sandbox may report only zeros
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         return None

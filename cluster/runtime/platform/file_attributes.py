@@ -1,7 +1,5 @@
 """Reads and writes the extended attributes of files. Python supports them only on Linux."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Makes file writes durable, and watches file descriptors for input."""
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -8,8 +8,6 @@ address of an inherited socket, because either copy can be lost. Servers such as
 their process title, and many `subprocess` libraries close inherited sockets.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -1,7 +1,5 @@
 """Measures the memory of processes that share pages."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cluster.runtime.platform.system import IS_LINUX

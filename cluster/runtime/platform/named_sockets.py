@@ -5,8 +5,6 @@ private directory, next to a lock file that the owner holds. The files of a kill
 listing removes them.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

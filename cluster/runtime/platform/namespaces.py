@@ -6,8 +6,6 @@ unprivileged as outside, which PostgreSQL requires.
 Invariant: no function changes anything outside the namespaces that it creates.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

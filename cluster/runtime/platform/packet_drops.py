@@ -4,8 +4,6 @@ The socket requires a TTL of 255 (`IP_MINTTL`, RFC 5082), and ordinary packets s
 before TCP sees them, so the peer receives neither acknowledgements nor resets.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from functools import cache
@@ -31,7 +29,7 @@ def supports_packet_drops() -> bool:
             set_dropping(probe, True)
             count_drops(probe)
             return probe.getsockopt(socket.IPPROTO_IP, _IP_MINTTL) == _TTL_MAX
-        except (OSError, struct.error):
+        except OSError, struct.error:
             return False
 
 

@@ -1,7 +1,5 @@
 """Inspects processes, and ties a process's lifetime to that of its parent."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time
@@ -104,7 +102,7 @@ def is_running(pid: int) -> bool:
     try:
         os.kill(pid, 0)
         return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
-    except (ProcessLookupError, PermissionError, OverflowError, psutil.Error):
+    except ProcessLookupError, PermissionError, OverflowError, psutil.Error:
         return False
 
 
@@ -118,7 +116,7 @@ def is_any_runnable(pids: Iterable[int]) -> bool:
     command = ("ps", "-o", "state=", "-p", ",".join(map(str, pids)))
     try:
         states = subprocess.run(command, capture_output=True, timeout=_PS_TIMEOUT_S, check=False).stdout.split()
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     return any(state.startswith((b"R", b"U", b"D")) for state in states)
 
@@ -180,5 +178,5 @@ def read_proc_file(pid: int, name: str, bytes_max: int = 4_096) -> bytes:
     try:
         with open(f"/proc/{pid}/{name}", "rb", buffering=0) as file:
             return file.read(bytes_max)
-    except (FileNotFoundError, ProcessLookupError, PermissionError):
+    except FileNotFoundError, ProcessLookupError, PermissionError:
         return b""

@@ -3,8 +3,6 @@
 A segment lasts until the next boot, and macOS allows only 32. Linux and macOS share the calls and constants used here.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

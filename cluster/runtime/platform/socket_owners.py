@@ -3,8 +3,6 @@
 The module uses sock_diag(7), which finds one socket in microseconds. Reading /proc/net/tcp would list every socket.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct
@@ -142,7 +140,7 @@ def has_socket_inode(pid: int, inode: int) -> bool:
 def _has_socket_inode(pid: int, inode: int) -> bool:
     try:
         descriptors = os.listdir(f"/proc/{pid}/fd")
-    except (FileNotFoundError, ProcessLookupError, PermissionError):
+    except FileNotFoundError, ProcessLookupError, PermissionError:
         return False
     wanted = f"socket:[{inode}]"
     for descriptor in reversed(descriptors):  # a new socket tends to have a high number

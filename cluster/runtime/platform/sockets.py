@@ -1,7 +1,5 @@
 """Socket limits and options that differ between systems."""
 
-from __future__ import annotations
-
 import errno
 import socket
 from pathlib import Path
@@ -21,7 +19,7 @@ def ephemeral_ports() -> range:
     """Return the ports that the system assigns to outgoing connections."""
     try:
         first, last = (int(word) for word in _EPHEMERAL_PORTS_FILE.read_text().split())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return _DEFAULT_EPHEMERAL_PORTS
     return range(first, last + 1)
 

@@ -7,8 +7,6 @@ write, which is too slow for a server.
 Invariant: the listener must stay open while its processes run. Once it is closed, their syncs fail with ENOSYS.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

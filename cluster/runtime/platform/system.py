@@ -1,7 +1,5 @@
 """Identifies the operating system and the hardware."""
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

@@ -4,8 +4,6 @@ A volume has the same path for every process of its user. In the namespace, the 
 a symbolic link into the namespace, through the /proc entry of the process that mounted it.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -4,8 +4,6 @@ The checks always run, even if nothing is recording or displaying the run. Unles
 effect on the simulation.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cluster.check.invariants import GOSSIP_MONITORS, Monitors

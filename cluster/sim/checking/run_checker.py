@@ -8,8 +8,6 @@ A caller can observe the run through a *listener*, a callback that receives the 
 live lab would emit. Attaching a listener does not change the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, cast
 

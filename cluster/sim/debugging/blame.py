@@ -5,8 +5,6 @@ time. For example, if a fix after step 499 prevents the violation and a fix afte
 500. The bug may take effect at other steps too, but only one is reported.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.errors import UsageError

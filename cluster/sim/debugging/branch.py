@@ -3,8 +3,6 @@
 The trace is kept for all simulated steps, so moving back costs nothing. `RECORDED_STEPS_MAX` bounds the memory.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterator
 from typing import Final

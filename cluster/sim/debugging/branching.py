@@ -4,8 +4,6 @@ Invariant: a branch is never modified. A command such as `drop` or `crash` creat
 even if it has no effect, so that the later commands of a `--do` list find the branches that they name.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from string import ascii_lowercase

@@ -4,8 +4,6 @@ The output begins with a conclusion. It then shows the first simulation step tha
 branch elects from that step on, and how each branch ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import zip_longest
 from typing import Final

@@ -3,8 +3,6 @@
 `blame` finds the step at which an injected bug causes a violation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Final
 

@@ -4,8 +4,6 @@ The states that the simulator gives to its checkers cover only Raft members, and
 builds complete ones. It takes the heartbeats from the trace, so a run without a `TurnRecorder` pays nothing for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

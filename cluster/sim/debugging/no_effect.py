@@ -4,8 +4,6 @@ A script rejects or skips such a command. The debugger still executes it, becaus
 must replay unchanged.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace

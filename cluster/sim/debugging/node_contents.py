@@ -4,8 +4,6 @@ The data is read from a `Host`, which is one simulated node. The debugger obtain
 separately up to the current step, so inspecting it cannot affect the debugged run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

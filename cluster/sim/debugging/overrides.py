@@ -18,8 +18,6 @@ Invariants:
 
 # allow-file(prose): parses debugger actions in their command form
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from contextlib import suppress

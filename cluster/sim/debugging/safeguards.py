@@ -1,7 +1,5 @@
 """Finds the checks that a branch is expected to fail, because the user turned their setting off in the debugger."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.check.invariants.check_quorum import CheckQuorum

@@ -6,8 +6,6 @@ Invariants:
 - Queries, such as the debugger's, never advance the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from heapq import heappush

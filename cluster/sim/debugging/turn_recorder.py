@@ -5,8 +5,6 @@ A step can produce several records.
 Recording does not change the run. Without a recorder, the only cost is a check against None per input and message.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections import deque
 from collections.abc import Callable, Sequence

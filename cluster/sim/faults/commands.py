@@ -4,8 +4,6 @@ The *issuer* is the source of a command: the fault schedule, or the user through
 reverts only that issuer's changes. A command that the cluster's state does not allow raises `UsageError`.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cluster.commands import Command, display_command, model

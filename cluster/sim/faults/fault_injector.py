@@ -5,8 +5,6 @@ the unedited fault, so its `heal`, `undo`, `resume` or `restart` must neither cu
 fault in its place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

@@ -8,8 +8,6 @@ Invariants:
 - Formatting a schedule and parsing it again gives the same schedule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from types import MappingProxyType

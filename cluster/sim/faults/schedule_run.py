@@ -1,7 +1,5 @@
 """Injects a run's scheduled faults (see `cluster.sim.faults.schedule`) into the simulation, each at its time."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cluster.commands import model

@@ -7,8 +7,6 @@ The `undo` command reverts one `tune` command. The `heal` command ends faults bu
 outside the simulator.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace

@@ -10,8 +10,6 @@ Invariant: nothing is reported durable before its bytes are, and a snapshot is d
 it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

@@ -6,8 +6,6 @@ Raft log, saves a snapshot, or deletes old segments.
 These types are not in `disk` because that module is compiled with mypyc, which cannot define msgspec structs.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.raft.messages import Entry, HardState, Snapshot

@@ -10,8 +10,6 @@ Invariants:
 - A crash loses everything except the disk. Clients with open requests get a lost connection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from heapq import heappush
 from pathlib import Path

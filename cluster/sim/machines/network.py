@@ -7,8 +7,6 @@ Invariants:
 - Every message gets an id, even if it is dropped at the sender.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from heapq import heappush
 from typing import TYPE_CHECKING, Any

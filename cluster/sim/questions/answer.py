@@ -1,7 +1,5 @@
 """`Answer`: the result of a question, as the screen draws it and as `--json` prints it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

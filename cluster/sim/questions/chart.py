@@ -4,8 +4,6 @@ A row is a list of (text, style name). The screen applies the styles, and `--do`
 must be readable without color.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

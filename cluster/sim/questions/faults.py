@@ -1,7 +1,5 @@
 """Finds the faults of a simulated run in its trace, with the durations that they actually had."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

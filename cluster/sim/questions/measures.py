@@ -5,8 +5,6 @@ sides is equally likely. For example, five reruns with an election against five 
 divisions. With its mirror image, that gives p = 2/252.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterable, Sequence

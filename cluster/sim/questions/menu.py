@@ -1,7 +1,5 @@
 """The usual questions about the current fault and the selected message."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.commands import model

@@ -1,7 +1,5 @@
 """Lists what a reader must know beside an answer, so as not to draw a wrong conclusion from it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import Final

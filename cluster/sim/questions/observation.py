@@ -7,8 +7,6 @@ to its heartbeat.
 Invariant: observing does not change the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -4,8 +4,6 @@ A reader takes every difference between the two lanes for an effect of the chang
 table has an effect, and nowhere else. Among such pairs, the one that is most like the real run and the medians wins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

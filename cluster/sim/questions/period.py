@@ -5,8 +5,6 @@ before then, the period covers that one too, and so on. With slow disks from 1 s
 it is from 1 s to about 8 s.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from cluster.commands import model

@@ -1,7 +1,5 @@
 """Turns a change into a `Question`: the step at which the run forks, and the overrides of both sides."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Measures what really happened, which stands beside the reruns: the live run, or else the debugged one."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from cluster.core.types import MS, Micros, NodeId

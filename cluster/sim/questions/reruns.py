@@ -4,8 +4,6 @@ All reruns share the run up to the fork. So the answer is about this state of th
 what its detectors have learned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

@@ -5,8 +5,6 @@ Words such as "no" and "still" are used only if they are true of every rerun. It
 that a reader finds them in the chart.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.sim.questions import measures as m

@@ -3,8 +3,6 @@
 For something that happens or not, each rerun is a dot, which is filled if it happened.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.sim.questions import measures as m

@@ -4,8 +4,6 @@ A candidate that times out again keeps its role, so the journal has no event for
 message trace, from the requests that it sent, or from the term that the candidate had later.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from itertools import pairwise

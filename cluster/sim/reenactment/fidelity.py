@@ -1,7 +1,5 @@
 """Compares a re-enactment with its live run, and tells the user what matches and where it first differs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import zip_longest
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Reads from a live run's message trace when each node gossiped, with whom, and which messages were slow or lost."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from typing import Final
 

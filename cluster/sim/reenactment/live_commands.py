@@ -4,8 +4,6 @@
 its executions, and a rejected command becomes nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

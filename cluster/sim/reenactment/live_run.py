@@ -3,8 +3,6 @@
 That clock is lab time, so it leaves out freezes and slow motion. It is set to agree with the dashboard at one moment.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from functools import cached_property

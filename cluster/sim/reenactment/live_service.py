@@ -1,7 +1,5 @@
 """Collects the outages and slow periods of a live run, from its `ServiceReport`s or else from its client history."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 

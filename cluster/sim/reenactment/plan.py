@@ -1,7 +1,5 @@
 """`Reenactment`: what the simulator needs, besides a script, to repeat a live run. Repro files store it."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.errors import UsageError

@@ -3,8 +3,6 @@
 Its repro stores the sentences of the unchanged re-enactment, which hold only until the branch begins.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

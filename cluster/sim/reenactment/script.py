@@ -4,8 +4,6 @@ A script has no steering, so it may elect other leaders. It therefore keeps role
 The dashboard's keys name nodes, so the pause of n1 becomes `pause leader` if n1 was the leader.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

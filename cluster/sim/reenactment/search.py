@@ -1,7 +1,5 @@
 """`reenact`: builds the simulation that comes closest to a live run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 

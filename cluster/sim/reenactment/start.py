@@ -1,7 +1,5 @@
 """Finds the state of a live cluster at the start of a window: its settings, its members and its active faults."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

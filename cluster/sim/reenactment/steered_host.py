@@ -1,7 +1,5 @@
 """`SteeredHost`: a simulated machine whose election timer and gossip rounds follow those of a live node."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from math import ceil
 from operator import attrgetter

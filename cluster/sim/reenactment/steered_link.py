@@ -3,8 +3,6 @@
 It chooses only delays, and which messages a loss fault hits. A link without that fault loses nothing.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """`SteeredScriptRun`: runs the commands of a live run at their own times, and gives the faults their live numbers."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

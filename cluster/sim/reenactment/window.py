@@ -4,8 +4,6 @@ A short run is re-enacted whole. A long one would take too long to open, so it s
 Either way, the simulated cluster first *warms up*: it elects the leader that the live cluster had at that moment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple

@@ -7,8 +7,6 @@ Only the newest part of the run, the *window*, is kept, which bounds the memory 
 window is folded into an *initial state*, with which the recording begins.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import deque
 from collections.abc import Iterator

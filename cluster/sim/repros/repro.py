@@ -4,8 +4,6 @@ For example, when a seed loses a write, its repro stores all inputs of the run (
 found. Replaying the repro runs that setup again and compares the results. Command-line options do not affect a replay.
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 Invariant: this module does not import the built-in simulator, which the repro of a user's system does not need.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@ After a change to the simulator or a protocol, the stored seed may produce a dif
 there. The search then runs the stored setup with other seeds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -9,8 +9,6 @@ Invariants:
 - Every candidate is an ordinary `Setup`, so the result can be replayed from its saved setup (the repro file) alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -7,8 +7,6 @@ A script can repeat an `expect` with the `every` command. Each running `every` c
 Stopping the command cancels its open expectations: their result is `CANCELLED`, which is not a miss.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -8,8 +8,6 @@ Invariants:
   immediately therefore adds no event to the simulation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

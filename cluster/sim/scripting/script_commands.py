@@ -4,8 +4,6 @@ A script must behave as it does on real processes, so this module rejects the co
 `restart n3` while n3 is running. Commands that wait for a result, such as `put`, are handled in `script_run`.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cluster.commands import display_command, model

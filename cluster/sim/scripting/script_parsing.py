@@ -1,7 +1,5 @@
 """Parses a user's script for the simulator, and rejects the commands that only a live lab can run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.commands import display_command, model

@@ -12,8 +12,6 @@ differences from the current rules, in `script_run`, are:
 - An `expect` inside an `every` receives the cluster's events only if the script also has a top-level `expect`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING

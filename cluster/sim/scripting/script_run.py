@@ -7,8 +7,6 @@ An `every` line (a *repetition*) runs a command at an interval. It is listed amo
 so that the `heal` command, which ends faults, can stop it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from itertools import count

@@ -3,8 +3,6 @@
 Invariant: this module does not import the built-in simulator, which a sweep of a user's system does not need.
 """
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence

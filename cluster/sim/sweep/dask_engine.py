@@ -9,8 +9,6 @@ Invariants:
 - If no workers remain, the sweep fails instead of waiting forever.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from concurrent.futures import CancelledError

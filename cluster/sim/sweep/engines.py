@@ -7,8 +7,6 @@ Invariants:
 - No worker process outlives its engine's run.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol

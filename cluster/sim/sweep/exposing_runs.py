@@ -3,8 +3,6 @@
 A seed can stop exposing its bug when the simulator's revision changes. A test runs every command.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 _OPTIONS_BY_BUG: Final = {

@@ -1,7 +1,5 @@
 """Converts the user's options to the simulator `Setup` that is shared by all seeds of a sweep."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from cluster.commands.normalization import match_name

@@ -1,7 +1,5 @@
 """Builds the report of a sweep of the built-in cluster."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import SECOND

@@ -3,8 +3,6 @@
 `faultline sim --repro` and `faultline debug` repeat a run from its repro file.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from cluster.sim.repros.repro import build_repro, encode_repro

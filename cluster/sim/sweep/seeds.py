@@ -9,8 +9,6 @@ Invariants:
 - An interrupt or a lost worker ends the sweep, is reported, and keeps the results so far.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial

@@ -3,8 +3,6 @@
 A sweep that exercised nothing, or could not be checked, does not pass.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

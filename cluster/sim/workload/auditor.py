@@ -6,8 +6,6 @@ The auditor reads the hot keys so that their histories end with a read. The line
 loss of a final write, which no other client would observe.
 """
 
-from __future__ import annotations
-
 from cluster.check.acked_writes import check_acked_writes
 from cluster.check.violation import Violation
 from cluster.core.kv.ops import Get, Operation, Reply, Scan

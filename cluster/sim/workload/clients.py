@@ -6,8 +6,6 @@ A write without a reply has an unknown outcome. About half of the clients retry 
 lets the store detect duplicates. The history shows all attempts as one operation.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cluster.core.effects import FromClient

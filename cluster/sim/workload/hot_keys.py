@@ -7,8 +7,6 @@ Invariant: the key generation only increases. A key of an earlier set is never c
 checker can finish with it and free its history.
 """
 
-from __future__ import annotations
-
 from cluster.sim.rng import SeededRng
 
 HOT_KEY_COUNT = 3

@@ -8,8 +8,6 @@ Invariants:
 - A generation is deleted only when it has been out of use for a full round.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cluster.core.kv.ops import Compact, DeleteRange, Operation, Reply, Scan

@@ -4,8 +4,6 @@ A seed's own clients vary on purpose: some are impatient, some hardly write, and
 clients take turns at a fixed rate, wait a second for a response, and follow a redirect at once.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from cluster.core.kv.ops import Operation, Reply

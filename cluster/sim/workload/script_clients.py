@@ -3,8 +3,6 @@
 They run alongside the workload clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

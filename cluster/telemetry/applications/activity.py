@@ -3,8 +3,6 @@
 `cluster.user_systems.application.habits` has the rules. Recordings and repros store these structs by field name.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import Micros

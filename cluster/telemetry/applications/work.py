@@ -3,8 +3,6 @@
 `cluster.user_systems.application` defines the terms, and has the rules. Recordings store these structs by field name.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import Final, Literal

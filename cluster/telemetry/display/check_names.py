@@ -1,7 +1,5 @@
 """Display names for checks and invariants. Events, JSON reports and repro files keep the stored names."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final

@@ -1,7 +1,5 @@
 """`Sequence`: a plain description of who did what to whom, in time order. `tui.widgets.sequence` draws it."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -3,8 +3,6 @@
 When the cluster consists of real servers such as etcd, events still identify each server by a node ID.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

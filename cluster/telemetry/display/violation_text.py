@@ -1,7 +1,5 @@
 """Describes a check status for display, with short client and key names instead of internal identifiers."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.telemetry.event_types.violations import ViolationDetail

@@ -1,7 +1,5 @@
 """`CheckOutput`: what the command of a failed `[check.NAME]` printed, as events and repros store it."""
 
-from __future__ import annotations
-
 import re
 
 import msgspec

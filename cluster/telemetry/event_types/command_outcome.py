@@ -3,8 +3,6 @@
 Recordings and JSON reports store the codes.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

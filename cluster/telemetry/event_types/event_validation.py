@@ -7,8 +7,6 @@ lab passes.
 A recording stores its events in batches, and the functions here accept or reject whole batches.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from itertools import accumulate

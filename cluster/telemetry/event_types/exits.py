@@ -1,7 +1,5 @@
 """The event for a process exit that no command, script or lab shutdown caused. It is part of `events.Event`."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

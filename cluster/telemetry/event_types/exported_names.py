@@ -1,7 +1,5 @@
 """The names under which `faultline export` writes events. They stay the same when an event's class is renamed."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.telemetry.events import Event

@@ -4,8 +4,6 @@ In a violation of any of them, `ViolationDetail.nodes` is (observer, subject): t
 node that the view is about.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 MONOTONIC_VERSIONS: Final = "monotonic gossip versions"

@@ -16,8 +16,6 @@ The patterns are the wording of the older releases, and must not follow later ch
 
 # allow-file(prose): maps the text of released recordings to codes
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any, Final

@@ -4,8 +4,6 @@ A field's `name=` is its former name, which `faultline export` still writes. `cl
 that apply to all events.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

@@ -12,8 +12,6 @@ them. The *documented* fields are checked before they reach an event, and have t
 Text from a node is untrusted, and must be escaped for display.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

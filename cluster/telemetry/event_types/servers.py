@@ -4,8 +4,6 @@ Events and views identify each server by its node ID: n1, n2 and so on, in file 
 IDs to the names and addresses. Recordings decode these structs by position: append new fields, and give them defaults.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

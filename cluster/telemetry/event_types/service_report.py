@@ -1,7 +1,5 @@
 """`ServiceReport`: the outages and slow periods of a lab so far, as `cluster.check.outages` defines them."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import Micros

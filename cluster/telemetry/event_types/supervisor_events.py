@@ -6,8 +6,6 @@ These events are ground truth: for example, the supervisor itself injects the fa
 `faultline export` still writes.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.commands.tuning import Tuning, TuningChange

@@ -6,8 +6,6 @@ Text from a node is untrusted, and must be escaped for display. Recordings decod
 new fields and give them defaults.
 """
 
-from __future__ import annotations
-
 from typing import Final, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Structured details of a violation (a failed check), so that no code has to parse its message."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import Micros, NodeId

@@ -3,8 +3,6 @@
 A read never has an effect, so an unsuccessful read is always `fail`.
 """
 
-from __future__ import annotations
-
 from cluster.core.kv.ops import NO_SESSION, Cas, Get, Operation, Put, Reply
 from cluster.core.types import NodeId
 from cluster.telemetry.history.history_line import NOT_SWAPPED

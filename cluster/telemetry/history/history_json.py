@@ -6,8 +6,6 @@ This module is separate from the history parsers because the supervisor only wri
 would add about a tenth to its startup time.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

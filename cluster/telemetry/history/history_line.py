@@ -1,7 +1,5 @@
 """One line of a client history: the invocation or the completion of an operation, in Jepsen's terms."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

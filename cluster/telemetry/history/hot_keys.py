@@ -5,8 +5,6 @@ set of keys, called a *generation*. `GENERATION` is the second, on the machine's
 into use, so all clients switch together. No set is used for longer than `GENERATION_S_MAX`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.types import SECOND, Micros

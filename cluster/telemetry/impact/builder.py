@@ -1,7 +1,5 @@
 """Adds each interval's harm to its faults, and keeps what the rest of the view forgets about old faults."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Measures the harm between two readings of the request counters."""
 
-from __future__ import annotations
-
 from math import sqrt
 
 from msgspec.structs import replace

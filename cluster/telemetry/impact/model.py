@@ -1,7 +1,5 @@
 """The impact's types. Points in time are machine times, and durations are in lab time."""
 
-from __future__ import annotations
-
 from enum import StrEnum, auto
 
 import msgspec

@@ -8,8 +8,6 @@ Invariants:
 - A period ends in `periods`, or before `forgotten_us`. Nobody was suspected at any other time.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 The UI uses them to chart φ, the failure detector's suspicion level for each peer.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterable
 from functools import partial

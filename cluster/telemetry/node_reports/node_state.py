@@ -3,8 +3,6 @@
 Reading the state has no side effects, and its cost does not depend on the length of the log.
 """
 
-from __future__ import annotations
-
 import zlib
 from typing import Final
 

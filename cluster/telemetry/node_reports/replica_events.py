@@ -3,8 +3,6 @@
 In every function, `at_us` is the time of the event without the node's injected clock skew.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ the most serious one decides. For example, the suspicion of a node that is isola
 the node would be unreachable without the pause too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

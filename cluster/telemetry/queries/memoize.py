@@ -6,8 +6,6 @@ state, and an equality test would cost more than recomputing the result.
 A cache holds one result per function, or one per node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import wraps
 from typing import Concatenate, ParamSpec, Protocol, TypeVar

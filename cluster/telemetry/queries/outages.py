@@ -5,8 +5,6 @@ for one pair of nodes. A chart can then show why one node (the observer) receive
 peer).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import takewhile
 

@@ -1,7 +1,5 @@
 """Relates the durations that a node has measured to true time. After `skew n1 +5s`, n1 reports 5 s of silence."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.types import MS, Micros, NodeId

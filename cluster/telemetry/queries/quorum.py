@@ -8,8 +8,6 @@ The input is the view. Injected faults are known exactly, whereas the leader and
 reports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

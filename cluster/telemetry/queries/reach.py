@@ -6,8 +6,6 @@ Gossip state is kept only in memory, so a holder loses the rumour when it crashe
 Invariant: every node of the lab is either a holder or missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from enum import Enum, auto
 from functools import lru_cache

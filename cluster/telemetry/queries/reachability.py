@@ -7,8 +7,6 @@ detector may have no relays, so it needs the direct link.
 For example, if n1 cannot send to n2, the two still reach each other through n3, until n3 is paused.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 

@@ -4,8 +4,6 @@ The supervisor uses it to run a command, and the dashboard to preview the comman
 `leader` is the running node with the highest term that claims leadership, never a paused or crashed one.
 """
 
-from __future__ import annotations
-
 from cluster.commands.roster import Roster
 from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.telemetry.event_types.servers import FOLLOWER, LEADER

@@ -1,7 +1,5 @@
 """Helpers that truncate text and evict old entries, so that a `ClusterView` has a bounded size."""
 
-from __future__ import annotations
-
 from typing import TypeVar
 
 from cluster.telemetry.reducers.log_lines import KEY_EVENT_KINDS, LINE_CHARS_MAX, LOG_LINES_MAX, LogLine

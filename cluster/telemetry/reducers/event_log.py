@@ -4,8 +4,6 @@ Each `_describe_*` function gets an event and the views before and after it, and
 The two views are the same object if the event was ignored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

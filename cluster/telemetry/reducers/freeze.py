@@ -7,8 +7,6 @@ Invariants:
   timestamps are shifted. Measure from any other timestamp with `lab_duration_us` or `lab_age_us`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 from msgspec.structs import replace

@@ -9,8 +9,6 @@ The data passes through three functions:
 3. `peer_samples` decodes the stored reports for one pair of nodes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache

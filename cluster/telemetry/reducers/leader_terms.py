@@ -5,8 +5,6 @@ A leader term has two end times, which differ for a partitioned leader that has 
 - The leader has *resigned* only once it steps down or exits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

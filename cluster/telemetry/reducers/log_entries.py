@@ -1,7 +1,5 @@
 """Gives short names to the newest entries of a Raft log, such as `x=1`, and keeps entries that were overwritten."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The lines of a lab's event log, which the dashboard shows in its event pane."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.types import Micros, NodeId

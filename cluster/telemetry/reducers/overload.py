@@ -4,8 +4,6 @@ The evidence of overload is the *scheduling delay* of the supervisor: how late i
 nodes report do not suffice, because a node also blocks on a slow disk. Measuring a sleep works on every platform.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec.structs import replace

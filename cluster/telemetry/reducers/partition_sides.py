@@ -6,8 +6,6 @@ Each node reports its total of dropped messages since its process started. To co
 this module subtracts the totals from when that partition began.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 A lab stops when its last operator detaches, unless `--keep` or the `keep` command was used.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.telemetry import events as e

@@ -1,7 +1,5 @@
 """Summarizes an application's requests for the dashboard, so that a polling loop takes one row like any other shape."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

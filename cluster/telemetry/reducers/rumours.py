@@ -5,8 +5,6 @@ A node that crashes before it receives the rumour, or that starts later, does no
 catching up, which says nothing about the speed of gossip. The screens count every node, with the module `reach`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ A rate is the difference between two totals divided by the interval. It is clamp
 resets its counters.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.telemetry.impact.builder import with_interval

@@ -7,8 +7,6 @@ message between two nodes therefore counts as a value only if it is in one of th
   does.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from operator import attrgetter

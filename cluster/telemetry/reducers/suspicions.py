@@ -5,8 +5,6 @@ Screens show the `SuspicionCause`. The coarser `SuspicionOutcome`, in which any 
 reports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ The events come from the router, which lets the user intercept messages. For exa
 messages until the user releases them.
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

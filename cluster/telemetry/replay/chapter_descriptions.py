@@ -3,8 +3,6 @@
 During a replay, the user can jump between the chapters, which are labelled with these phrases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

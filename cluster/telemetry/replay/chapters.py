@@ -8,8 +8,6 @@ Select events with `ChapterEventFilter` and pass them to `build_outline`. This i
 recording.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

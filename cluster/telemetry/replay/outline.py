@@ -3,8 +3,6 @@
 The module `chapters` builds the outline.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 import msgspec

@@ -4,8 +4,6 @@ Each `_on_*` function takes the event and the views before and after it, and ret
 never enter the story, so they cannot displace anything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

@@ -9,8 +9,6 @@ A slow link, disk or clock only makes a timeout likely. It counts if nothing blo
 or an overloaded machine could be the cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The story's types, and the operations that keep it ordered and bounded. Times are machine times."""
 
-from __future__ import annotations
-
 from enum import StrEnum, auto
 from operator import attrgetter
 

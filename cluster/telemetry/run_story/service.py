@@ -1,7 +1,5 @@
 """Adds the clients' outages and slow periods to the story, with the figures of the `ServiceReport`."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.types import Micros

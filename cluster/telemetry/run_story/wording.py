@@ -1,7 +1,5 @@
 """Describes the story's actions and effects in short phrases, with the names of servers."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection

@@ -3,8 +3,6 @@
 `turns.FIELDS` lists the traced fields. Live and simulated nodes both use this module.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Final
 
 from cluster.telemetry.tracing.turns import FIELDS, INITIAL_FIELD_VALUES, FieldChange, Value

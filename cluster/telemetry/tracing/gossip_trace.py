@@ -8,8 +8,6 @@ The first turn produces a *full report*, which has the whole state instead of th
 periodically, so that the debugger can recover from lost reports.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 

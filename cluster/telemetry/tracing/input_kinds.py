@@ -1,7 +1,5 @@
 """The names under which the debugger shows a node's inputs: messages such as "RequestVote", timers and so on."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

@@ -10,8 +10,6 @@ delivers the request, and `Emitted` when n1 sends the response. The response's `
 If the node reports its state, a turn that changes the state has a `StateChanged` among its reports.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from functools import lru_cache

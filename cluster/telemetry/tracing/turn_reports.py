@@ -9,8 +9,6 @@ merges the reports of all nodes.
 Encoded batches are untrusted: invalid input raises only `ProtocolError`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

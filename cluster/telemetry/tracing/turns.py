@@ -9,8 +9,6 @@ Messages, timers, disk writes and requests get their IDs from one counter. A tur
 causality is never inferred from timestamps.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Final
 

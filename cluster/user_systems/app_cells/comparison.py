@@ -4,8 +4,6 @@ If the check names an ID, the *trails* of both runs are compared: their units ab
 units of the program that was struck, the *victim*. Two units are equal if they are of the same `Kind`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from difflib import SequenceMatcher

@@ -2,8 +2,6 @@
 
 # allow-file(prose): finds a failure in the output of test runners
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

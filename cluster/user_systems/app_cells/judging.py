@@ -1,7 +1,5 @@
 """Runs one cell, and decides whether it has passed, has failed, or proves nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple
 

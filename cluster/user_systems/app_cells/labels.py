@@ -4,8 +4,6 @@ A row also has a *former* name, which release 0.10.0 gave it, and which stored `
 is built from the coarse shapes (see `cluster.user_systems.decoding`), so the rows of one path's operations share it.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """`Plan`: the rows and the cells of a table, chosen from the requests of its baseline."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """`RealTimeRunner`: runs the baseline and each cell in a live lab, as `faultline own --headless` does."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing, suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`Run`: what a table needs to know about one run. `Runner`: how it gets one, in simulation or in real time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Protocol

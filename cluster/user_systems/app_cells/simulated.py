@@ -3,8 +3,6 @@
 A cell is thus the same as the baseline until its fault strikes.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec
@@ -75,7 +73,7 @@ class SimulatedRunner(msgspec.Struct, frozen=True):
         watch = lateness.limit_turns(outcome, lateness.QUICK_TURNS_MAX)
         try:
             longer = self._run(replace(outcome.setup, options=options), watch)
-        except (EnvironmentFailed, UsageError):  # a rare task that cannot be simulated must not cost the report
+        except EnvironmentFailed, UsageError:  # a rare task that cannot be simulated must not cost the report
             return None
         healed_us = max(each.at_us for each in longer.records.context if isinstance(each, FaultEnded))
         for request in longer.requests:

@@ -5,8 +5,6 @@
 + worker to bank: POST /charges {"ref": "R1059"} → 201 Created
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final, Literal

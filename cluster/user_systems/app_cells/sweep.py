@@ -1,7 +1,5 @@
 """`TableSweep`: runs the baseline, plans the table, and fills it in."""
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Callable, Generator, Sequence

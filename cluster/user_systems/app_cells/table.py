@@ -1,7 +1,5 @@
 """`Table`: the results of the cells so far, their failures by cause, and the verdict."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from string import ascii_lowercase
 

@@ -1,7 +1,5 @@
 """`Unit`: a transaction, or else the requests that a program has sent at once. A *step* is one write of a unit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import groupby

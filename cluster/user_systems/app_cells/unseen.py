@@ -5,8 +5,6 @@ caller has learned the port, but misses a connection that lasts for one request.
 are given another server's own port, but not whether they connect to it.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Container, Iterable, Iterator

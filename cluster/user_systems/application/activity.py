@@ -1,7 +1,5 @@
 """`ActivityTally`: keeps the `Activity` of each kind of real request, and of each table that sends any."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from copy import copy
 from typing import Final

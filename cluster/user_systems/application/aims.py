@@ -14,8 +14,6 @@ The idle replies of a point (see `patterns`) work like `returns data`. A lost re
 earlier replies of its transaction can make it idle.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial

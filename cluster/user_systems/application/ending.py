@@ -1,7 +1,5 @@
 """`Ending`: the last steps of an application's run, from the end of the faults to the last run of the checks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Decides whether an application whose checks pass has earned that verdict, and says what the run has not shown."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

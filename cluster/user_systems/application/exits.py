@@ -3,8 +3,6 @@
 These rules apply to every server file. An application only adds those for its drivers and its dependent servers.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass

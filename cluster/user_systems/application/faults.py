@@ -1,7 +1,5 @@
 """`FaultHistory`: when a run's faults began and ended, and what they can excuse."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -21,8 +21,6 @@ If only one kind of request stays away for that long, such as that to a cache, t
 names it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Sequence
 from typing import Final, NamedTuple
 

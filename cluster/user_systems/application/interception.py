@@ -1,7 +1,5 @@
 """`Interception`: what an aimed fault attaches to its request. It needs no protocol decoder, so neither does `aims`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple

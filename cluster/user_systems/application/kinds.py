@@ -1,7 +1,5 @@
 """`KindState`: what `work` remembers about one kind of request, and from which `stalls` draws its conclusions."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 

@@ -12,8 +12,6 @@ label. It matches the writes with the key 3f9a12c4 from the seventh on, unless t
 Invariant: a write's label is a pattern that matches it, and a script line can quote it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import lru_cache

@@ -8,8 +8,6 @@ In real time, the occurrence that found work in one run can be an empty poll in 
 digest of its transaction's replies so far, by which an aim can skip the replies that are known to be idle.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from collections.abc import Iterable

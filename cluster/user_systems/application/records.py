@@ -4,8 +4,6 @@ A record is logged when its request is sent, when its response ends, and when it
 connection settles every write, but a response that arrives afterwards can still revise that.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Container, Iterable
 from typing import Final

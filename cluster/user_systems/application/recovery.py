@@ -4,8 +4,6 @@ A kind is *dead* if its requests have kept failing for as long as a correct appl
 means a 5xx status, no response or no connection. A refusal, such as 409, shows that the application is alive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

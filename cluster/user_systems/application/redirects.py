@@ -1,7 +1,5 @@
 """Finds the redirects that stand for an error, as those to a login or a maintenance page do."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable

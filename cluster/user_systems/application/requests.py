@@ -3,8 +3,6 @@
 Routine requests, such as `PING`, are only counted. They are never recorded, and no fault is aimed at them.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

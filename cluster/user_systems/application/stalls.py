@@ -1,7 +1,5 @@
 """Finds the stalled and the failing kinds of request, and decides which of their errors are failures."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Container, Iterator, Sequence
 from operator import attrgetter

@@ -7,8 +7,6 @@ Invariants:
 - Every request counts, even if no recording keeps it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

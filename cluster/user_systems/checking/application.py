@@ -1,7 +1,5 @@
 """`ApplicationCheck`: connects the rules of `cluster.user_systems.application` to the result of a run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

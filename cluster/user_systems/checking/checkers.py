@@ -5,8 +5,6 @@ With servers, `DurabilityCheck` also verifies the acknowledged writes, and two l
 warning, because some systems allow them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import Final

@@ -8,8 +8,6 @@ not, the check also fails, but reports stale reads instead of a loss, because a 
 late.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """`FaultEffects`: what the faults of a run have disturbed, and whether they had enough effect to test anything."""
 
-from __future__ import annotations
-
 from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import (
     FaultBegan,

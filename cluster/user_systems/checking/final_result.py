@@ -1,7 +1,5 @@
 """The result of checking the complete history of client operations at the end of a run."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 The lin-kv workload is checked while it runs, and all others at the end of the run.
 """
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Sequence
 from typing import Protocol

@@ -3,8 +3,6 @@
 `partition_tracker` covers partitions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

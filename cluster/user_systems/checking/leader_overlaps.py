@@ -7,8 +7,6 @@ Servers are polled at different moments, and a new etcd leader briefly reports i
 therefore proves nothing. An overlap is *confirmed* once it has lasted for `OVERLAP_MIN_US` and `_REPORTS_MIN` reports.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass

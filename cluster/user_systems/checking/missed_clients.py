@@ -4,8 +4,6 @@ The intent of a command is a guess, so these findings never fail a run, even a s
 and a fault that names a server at both ends of its links, are taken to be deliberate.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Finds the periods in which clients sent writes, or reads, and none succeeded. All times are lab times."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Finds a partition that dropped no traffic. A run with such a partition did not test what the user intended."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.commands.targets import CLIENT

@@ -1,7 +1,5 @@
 """`Performance`: the latency and message cost of a whole run's operations, and whether the nodes were overloaded."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Sequence
 

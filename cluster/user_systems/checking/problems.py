@@ -1,7 +1,5 @@
 """`ProblemLog`: the warnings of a run, and the checks that a reported problem violates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Finds a service, or some of its operation types, that worked at first and then failed until the end of the run."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass
 

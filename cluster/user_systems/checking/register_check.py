@@ -4,8 +4,6 @@ The *live checker* (`cluster.check.live_checker`) checks each operation as it ar
 the end, the slower *batch checker* (`cluster.check.history_checker`) decides those keys. It also minimizes the witness.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from cluster.check.formats.jsonl import entries_of_recording

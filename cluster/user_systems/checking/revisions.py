@@ -9,8 +9,6 @@ Other clients may write too, and a write that timed out may be applied at any ti
 revisions or unique values.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from typing import Final, NamedTuple

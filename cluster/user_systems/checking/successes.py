@@ -1,7 +1,5 @@
 """Counts the workload's successful operations, and finds the operation types that never succeeded."""
 
-from __future__ import annotations
-
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.telemetry.history.history_line import (
     NOT_SUPPORTED,

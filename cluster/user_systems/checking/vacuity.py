@@ -1,7 +1,5 @@
 """The reasons why a run is *vacuous*: it proves nothing, for example because too few operations succeeded."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import NamedTuple
 

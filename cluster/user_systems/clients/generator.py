@@ -5,8 +5,6 @@ In one *round* of final reads, every node is read once. Rounds repeat until the 
 Neither class sets a timer. The caller must call `advance` when `clock` reaches `next_due_us`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any

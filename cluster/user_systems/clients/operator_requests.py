@@ -1,7 +1,5 @@
 """Converts a user's `put` or `get` command to a key-value operation, and builds the response for the user."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from cluster.commands import model

@@ -9,8 +9,6 @@ As in Maelstrom, the first response to a request counts, and no response is a vi
 one is ignored, and a malformed one leaves the outcome unknown. Each causes a warning.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

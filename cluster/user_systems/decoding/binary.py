@@ -4,8 +4,6 @@ Printable bytes alone would not do: protocol 2 of pickle writes "P702" as `X\\4\
 opcode, and msgpack writes the number 55 as `7`. So these two formats are split by their own length fields.
 """
 
-from __future__ import annotations
-
 import binascii
 import pickletools
 import re
@@ -110,7 +108,7 @@ def _read_pickle(data: bytes) -> list[Token]:
             elif opcode.stack_after:
                 top = _read_pushed_value(name, argument, memo)
                 tokens.append(top)
-    except (ValueError, DeprecationWarning):  # the warning is for an invalid escape
+    except ValueError, DeprecationWarning:  # the warning is for an invalid escape
         if not _has_word(tokens):
             return []
     return tokens

@@ -1,7 +1,5 @@
 """Detects a connection's protocol from the client's first bytes, and runs that protocol's decoder."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.user_systems.decoding.http import REQUEST_LINE, HttpDecoder
@@ -69,7 +67,7 @@ class ConnectionDecoder:
         stream.buffer += data
         try:
             next(self._readers[stream])  # the server has no reader if it sends first, as MySQL does
-        except (StopIteration, ValueError, LookupError):
+        except StopIteration, ValueError, LookupError:
             self.give_up()
         events, self._reporter.events = self._reporter.events, []
         return events

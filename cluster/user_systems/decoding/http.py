@@ -1,7 +1,5 @@
 """Decodes HTTP/1.0 and HTTP/1.1. The only header that it shows is the idempotency key, so it shows no credentials."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections import deque

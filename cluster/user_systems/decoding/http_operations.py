@@ -9,8 +9,6 @@ Only the start of a long body is kept, so a parser of JSON would reject it.
 
 # allow-file(prose): parses GraphQL
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Final

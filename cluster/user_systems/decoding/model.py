@@ -1,7 +1,5 @@
 """Requests, their events, and the reporter through which each protocol's decoder emits them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence, Sized
 from typing import Final, Literal, NamedTuple

@@ -1,7 +1,5 @@
 """Decodes version 3 of PostgreSQL's protocol. The messages of a login are skipped, so they are never shown."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Sequence

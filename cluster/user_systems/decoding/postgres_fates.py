@@ -13,8 +13,6 @@ The tags decide, since a `COMMIT` can complete as `ROLLBACK`. A statement's text
 
 # allow-file(prose): parses PostgreSQL's command tags
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple

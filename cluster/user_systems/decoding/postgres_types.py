@@ -1,7 +1,5 @@
 """Converts values from PostgreSQL's binary format, which psycopg, asyncpg, pgx and JDBC use, to its text format."""
 
-from __future__ import annotations
-
 import re
 import struct
 

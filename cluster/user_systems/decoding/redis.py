@@ -1,7 +1,5 @@
 """Decodes Redis's protocol: RESP2, RESP3 and inline commands."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ A command without those flags is a write if its effect outlasts its connection, 
 
 # allow-file(prose): matches Redis's commands
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

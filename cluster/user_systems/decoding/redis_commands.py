@@ -1,7 +1,5 @@
 """The text and shape of a Redis command. The shape is the command's name, its first key, and a script's operation."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterator, Sequence

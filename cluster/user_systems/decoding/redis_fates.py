@@ -4,8 +4,6 @@ Redis undoes nothing. A command that fails inside `EXEC` leaves the others appli
 writes that it has made so far.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Mapping
 

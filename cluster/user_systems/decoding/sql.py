@@ -2,8 +2,6 @@
 
 # allow-file(prose): parses SQL
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache

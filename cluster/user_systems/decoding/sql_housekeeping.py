@@ -9,8 +9,6 @@ They succeed even if all the application's own statements fail. For example:
 
 # allow-file(prose): parses SQL
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

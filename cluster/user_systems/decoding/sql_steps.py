@@ -5,8 +5,6 @@ Triggers, rules and views that call functions are invisible here.
 
 # allow-file(prose): parses SQL
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple

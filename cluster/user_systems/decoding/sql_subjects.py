@@ -8,8 +8,6 @@ A read and a write of one row must agree, however an ORM words them. Both of the
 
 # allow-file(prose): parses SQL
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import NamedTuple

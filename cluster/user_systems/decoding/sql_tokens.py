@@ -1,7 +1,5 @@
 """Splits SQL into tokens. A string or comment may lack its end, because only the start of a long statement is kept."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@ The generator yields whenever it needs more data, so a decoder never sees how th
 if the data makes no sense.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import Final, TypeAlias, TypeVar
 

@@ -6,8 +6,6 @@ only when its response has ended, and none of its writes is open.
 Invariant: a request that may write is settled at most once.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Set
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Formats the values in requests and responses: masks secrets, shortens long values, and removes IDs from keys."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Final

@@ -3,8 +3,6 @@
 A waiting fault is not in the fault table, and has no ID. It becomes an ordinary fault when it strikes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """The supervisor's rules for the disk faults of servers: which can be injected, and what follows from an exit."""
 
-from __future__ import annotations
-
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId

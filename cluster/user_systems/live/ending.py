@@ -1,7 +1,5 @@
 """`RunEnding`: waits for the programs of a live lab to recover, and then runs the final reads and checks."""
 
-from __future__ import annotations
-
 import signal
 
 from cluster.clock.monotonic import now_us

@@ -1,7 +1,5 @@
 """Executes commands against a lab of message nodes or servers. The router runs those that concern traffic."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Container
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`ExitHandler`: after an unexpected exit in a live lab, aborts the run, reports a problem or restarts the program."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

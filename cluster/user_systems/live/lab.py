@@ -3,8 +3,6 @@
 The *nemesis* injects one random fault at a time, and leaves the cluster healed between faults.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

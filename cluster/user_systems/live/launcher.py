@@ -1,7 +1,5 @@
 """Registers the router and the target's programs with the fleet, and specifies how to start each of them."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Sequence

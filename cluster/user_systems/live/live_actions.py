@@ -1,7 +1,5 @@
 """`LiveActions`: runs actions in real time. Each command is a process of the fleet, so none outlives the lab."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Sequence

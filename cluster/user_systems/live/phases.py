@@ -1,7 +1,5 @@
 """`Phases`: announces the phase of a live run, and aborts a run that has failed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any

@@ -1,7 +1,5 @@
 """`ProgramOrder`: starts and stops the programs of a live lab in the order of their dependencies."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The connection to the router from the supervisor."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

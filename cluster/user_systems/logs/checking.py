@@ -1,7 +1,5 @@
 """Checks a log, test by test, in bounded memory."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """`LogRun`: turns one test of a log into the events of a run of servers, so that the debugger can open it."""
 
-from __future__ import annotations
-
 import re
 from array import array
 from bisect import bisect_left, bisect_right

@@ -1,7 +1,5 @@
 """Opens an input so that it can be read more than once, and decides whether it is a log."""
 
-from __future__ import annotations
-
 import codecs
 import gzip
 import os

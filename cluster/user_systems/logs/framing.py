@@ -4,8 +4,6 @@
 which is a process of its own. Python's `print` writes the line break separately, so two threads can share a line.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

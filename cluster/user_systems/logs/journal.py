@@ -3,8 +3,6 @@
 Its times are line numbers. Its memory is bounded, however long the test is.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from itertools import chain

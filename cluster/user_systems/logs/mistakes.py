@@ -6,8 +6,6 @@ evidence never changes a verdict, because a real bug can look the same: a snapsh
 A vote that is printed before its candidacy is no evidence. A candidate can send its requests while it holds its lock.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from cluster.check.states.log import StateLog

@@ -1,7 +1,5 @@
 """`LogReader`: passes each line of a log to the `GroupReader` of its process, and finds the line's time."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator

@@ -6,8 +6,6 @@ Invariants:
   protocol, which promises a node that they are intact.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import islice

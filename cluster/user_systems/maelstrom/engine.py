@@ -13,8 +13,6 @@ The `finish` command ends a run with the final reads. When they are complete, `E
 and calls `confirm_finish`, which responds to the command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import msgspec

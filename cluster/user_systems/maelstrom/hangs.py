@@ -4,8 +4,6 @@ A hang is reported as a warning, not a violation, because a hung node cannot be 
 is waiting for a partition to heal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import Final
 

@@ -8,8 +8,6 @@ Many nodes handle each message in its own thread, and would handle a peer's mess
 right behind `init`. The network therefore defers such messages until the node's first output.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

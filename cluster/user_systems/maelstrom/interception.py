@@ -5,8 +5,6 @@ and a `break` rule (a *breakpoint*) freezes the lab just before a matching messa
 after a node reports a matching change of its state.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import msgspec

@@ -4,8 +4,6 @@ A `MessageRecord` holds a message's state (in flight, held back by the user, del
 example, the cause of a response is its request, and the cause of a heartbeat is a timer.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgspec.structs import replace

@@ -14,8 +14,6 @@ Invariants:
   still lose messages. With `--ordered`, all links between nodes and services are ordered.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter, deque
 from collections.abc import Callable, Iterable

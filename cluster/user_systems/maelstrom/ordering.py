@@ -1,7 +1,5 @@
 """Rejects the faults and commands that contradict `--ordered`. See `network` for what an ordered link guarantees."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -3,8 +3,6 @@
 As in Maelstrom, a missing field of a request is null. Many JSON encoders omit such fields.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, Protocol
 
 from cluster.core.types import Rng

@@ -1,7 +1,5 @@
 """Measures the traffic on the simulated network between Maelstrom nodes, and reports it as `TrafficCounted` events."""
 
-from __future__ import annotations
-
 import heapq
 
 from cluster.core.types import SECOND, Micros

@@ -2,8 +2,6 @@
 
 # allow-file(prose): parses the errors of other programs
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess
@@ -133,5 +131,5 @@ def _read_version(python: str) -> str:
         return subprocess.check_output(
             [python, "--version"], stderr=subprocess.STDOUT, text=True, timeout=_VERSION_TIMEOUT_S
         ).strip()
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""

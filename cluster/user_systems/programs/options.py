@@ -1,7 +1,5 @@
 """Parses the command-line options for a local cluster whose nodes run the user's own program."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -3,8 +3,6 @@
 `describe_target` reduces message nodes and servers to the same description, from which the lab works.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

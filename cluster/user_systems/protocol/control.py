@@ -6,8 +6,6 @@ For example, the supervisor sends `RunCommand` to write a key, and the router re
 Control messages are never recorded, so their format can change.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

@@ -1,7 +1,5 @@
 """Maelstrom's error codes."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Any
 

@@ -5,8 +5,6 @@ values stay byte for byte the same, unless an operator edits the message. Routin
 fields of `Header`.
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 from typing import Any, Final

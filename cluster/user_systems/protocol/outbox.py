@@ -6,8 +6,6 @@ A *report* is any message from the router to the supervisor, for example:
 - A *problem*: a node's misbehavior, such as output that violates the protocol.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros

@@ -6,8 +6,6 @@ the sender announces, and responds through the proxy. Any other sender gets a so
 A partition drops datagrams. A fault that selects or truncates TCP connections does not apply to them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Coroutine

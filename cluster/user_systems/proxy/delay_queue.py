@@ -6,8 +6,6 @@ Invariants:
 - The proxy bounds the queue by not reading from the sender while `full` is true.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 

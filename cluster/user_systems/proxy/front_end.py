@@ -3,8 +3,6 @@
 A proxy supplies the policy: which link a new connection belongs to (`Admit`), and its faults (a subclass of `Relay`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Coroutine
@@ -108,7 +106,7 @@ class FrontEnd(Generic[_Relay]):
     def _accept(self, listening: socket.socket, admit: Admit[_Relay]) -> None:
         try:
             accepted, source = listening.accept()
-        except (BlockingIOError, ConnectionAbortedError):
+        except BlockingIOError, ConnectionAbortedError:
             return
         except OSError:  # out of descriptors; the socket stays readable, so retrying at once would spin
             loop = asyncio.get_running_loop()

@@ -10,8 +10,6 @@ A *selective* fault applies to one connection or to a percentage. It selects a c
 affect that connection's data, so that an idle connection in a pool cannot use it up.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Iterator

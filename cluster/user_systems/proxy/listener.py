@@ -6,8 +6,6 @@ Invariants:
 - They listen only on 127.0.0.1.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Sequence

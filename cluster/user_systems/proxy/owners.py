@@ -5,8 +5,6 @@ always reveal the sender: all peers of an etcd member connect to the same addres
 anonymous. This module therefore queries the kernel. A lookup can take milliseconds, so run it in a thread.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Iterator, Mapping
@@ -80,7 +78,7 @@ def has_connection(pid: int, source_port: int, destination_port: int | None = No
     try:
         with access_descriptors(pid):
             connections = psutil.Process(pid).net_connections(kind)
-    except (OSError, ValueError, psutil.Error):
+    except OSError, ValueError, psutil.Error:
         return False
     return any(
         connection.laddr.port == source_port

@@ -7,8 +7,6 @@ Invariants:
 - Buffers are bounded by pausing reads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

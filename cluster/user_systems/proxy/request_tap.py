@@ -5,8 +5,6 @@ the connection's responses until the supervisor has confirmed the signal. For a 
 the supervisor ends that fault.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Container, Sequence
 from functools import partial

@@ -5,8 +5,6 @@ private networks, a route has two entrances in every network: the proxy port, an
 The network of an entrance then identifies the caller.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Mapping
 from contextlib import suppress

@@ -9,8 +9,6 @@ Invariants:
   saw `connect` succeed. After a blackhole it does not.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -14,8 +14,6 @@ If the servers have private networks, no lookup is needed for them: each has its
 Faults and traffic counters are kept per link. This module handles TCP, and `datagrams` handles UDP.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import Counter

@@ -3,8 +3,6 @@
 Each public function of the file takes the nodes' states. It fails by an `assert`, or by returning False or a text.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import os

@@ -1,7 +1,5 @@
 """Runs in a new node process: creates its pipes, passes them to the router, and executes the user's program."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The router's clock, which also tracks whether the lab is frozen."""
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.clock.lab_clock import LabClock

@@ -10,8 +10,6 @@ Invariants:
 - On SIGTERM, or when the supervisor disconnects, the router saves the programs' last output and exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import math

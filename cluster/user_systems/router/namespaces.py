@@ -6,8 +6,6 @@ stays outside, and the keeper makes its sockets. A socket remains in the network
 Invariant: the keeper is killed when the router exits. The kernel removes a namespace with its last process.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import select

@@ -4,8 +4,6 @@ The router reads messages from the sender's stdout, and writes them to the recei
 router with messages, the router stops reading from that node for a while.
 """
 
-from __future__ import annotations
-
 import array
 import fcntl
 import math

@@ -1,7 +1,5 @@
 """The router for message nodes: moves data between the nodes' pipes and the `Engine`, which routes their messages."""
 
-from __future__ import annotations
-
 import os
 from functools import partial
 

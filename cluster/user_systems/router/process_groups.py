@@ -4,8 +4,6 @@ A *group* here is a node's process group, together with any descendants that hav
 identified by the process group ID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Saves each program's stderr to its log file, and also reports the lines as events, up to a rate limit."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import Counter, defaultdict

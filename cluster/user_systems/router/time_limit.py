@@ -4,8 +4,6 @@ The limit is CPU time, so that a busy machine does not fail a correct function. 
 there is also a longer limit on real time. That time is counted in ticks, and a suspended process misses its ticks.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

@@ -8,8 +8,6 @@ Invariants:
 - A server has one action at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from collections import Counter

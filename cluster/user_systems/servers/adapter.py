@@ -4,8 +4,6 @@ An adapter reads JSON messages on stdin and writes them to stdout, like a Maelst
 the `init` message, and responds to each client request.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Sequence

@@ -7,8 +7,6 @@ The servers' sockets are sampled, so a short-lived connection can be missed. The
 UDP port, so a port whose proxy has carried a datagram is trusted, unless a socket is connected directly to it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import time

@@ -1,7 +1,5 @@
 """Runs the command of a check once, and compares the output of its attempts."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -4,8 +4,6 @@ A check runs once before the drivers start, where a failure is an error in the f
 ended and the drivers have stopped. Only that last run can give a verdict.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Sequence

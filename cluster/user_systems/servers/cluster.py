@@ -1,7 +1,5 @@
 """`ServerCluster`: the probes, states, checks and workload of a server file, which real time and simulation share."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Container, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """`COMMAND_RUNNER`: runs the command of a probe or a check, and collects its output."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -4,8 +4,6 @@ Consul's check-and-set compares a key's modification index, not its value, so a 
 conditional write.
 """
 
-from __future__ import annotations
-
 import urllib.parse
 from typing import TypeVar
 

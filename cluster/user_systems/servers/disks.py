@@ -6,8 +6,6 @@ time, because a server's clock also runs during a freeze. `full` adds a *filler*
 The kernel does not report a write that found no space, so only the server's log or exit shows such a write.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import re

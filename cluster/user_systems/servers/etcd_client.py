@@ -1,7 +1,5 @@
 """The workload client for `etcd://`, which uses the JSON gateway of etcd 3.4 and later. Reads are linearizable."""
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from collections.abc import Callable, Iterable

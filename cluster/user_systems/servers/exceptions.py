@@ -1,7 +1,5 @@
 """`LoggedExceptions`: finds the stack trace that a report should quote from the logs of servers and adapters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

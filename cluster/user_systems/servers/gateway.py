@@ -9,8 +9,6 @@ own protocol:
 A network fault applies to these requests only if it names `client`, and they are sent to a proxy port.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter

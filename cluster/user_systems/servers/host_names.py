@@ -2,8 +2,6 @@
 
 # allow-file(prose): parses the resolver errors of other programs
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

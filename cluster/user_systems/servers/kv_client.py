@@ -7,8 +7,6 @@ Invariant: an error is reported as *definite* (known to have had no effect) only
 the server's error guarantees that the request changed nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -3,8 +3,6 @@
 The counters come from the fault-injecting proxy in front of the cluster's servers. It counts per link.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ Invariants:
 - On the main thread, a search that uses `CPU_LIMIT_S` raises `PatternTimeout`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache

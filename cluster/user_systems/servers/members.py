@@ -3,8 +3,6 @@
 Invariant: an opinion comes only from a complete response to the latest probe. Any other opinion is unknown.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

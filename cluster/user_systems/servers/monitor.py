@@ -5,8 +5,6 @@ probes the server's *role*, that is, whether the server is the leader, and its o
 the run, it checks that the server still works.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterator
 from contextlib import contextmanager, suppress

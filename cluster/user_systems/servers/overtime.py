@@ -1,7 +1,5 @@
 """`OVERTIME`: lets a simulated run go on after a check's `within` has run out, to tell late work from lost work."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar

@@ -3,8 +3,6 @@
 Each run of a probe opens a new connection, or starts a new process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -4,8 +4,6 @@ Invariant: a server's process group is known before it executes its program. The
 group, so it never mistakes a server's connection for a client's.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Container
 from functools import partial

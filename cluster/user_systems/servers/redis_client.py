@@ -1,7 +1,5 @@
 """The workload client for `redis://`, which uses GET, SET and a Lua script for compare-and-set."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 
@@ -50,7 +48,7 @@ async def _call(connection: Connection, *words: bytes) -> bytes | None:
         return await _read_reply(connection.reader)
     except asyncio.IncompleteReadError:
         raise ConnectionResetError("connection closed by the server") from None
-    except (ValueError, asyncio.LimitOverrunError):
+    except ValueError, asyncio.LimitOverrunError:
         raise InvalidResponse("the response is not a Redis string of at most 2 MiB") from None
 
 

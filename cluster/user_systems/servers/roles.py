@@ -9,8 +9,6 @@ In a sharded system, all of this applies to each shard separately.
 Invariant: the term of the current leader never decreases while any server is running.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from cluster.core.types import NodeId, Role

@@ -1,7 +1,5 @@
 """`StartupLog`: tells a slow start from a hang or a retry loop, by the lines that the server logs."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 

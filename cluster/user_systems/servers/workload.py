@@ -1,7 +1,5 @@
 """Runs the workload against the servers: the random operations, an operator's `put` and `get`, and the final reads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final

@@ -21,8 +21,6 @@ same setup or an edited one. The *trace hash*, over the time, node and bytes of 
 were the same.
 """
 
-from __future__ import annotations
-
 import os
 from collections import deque
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Each seed has its own mix of faults, latency and load (swarm testing). A bug tha
 needs a calm one are therefore both found with the default options.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`ProgramSetup`: all inputs of one simulated run of a user's program, apart from the program itself."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Final, Literal
 

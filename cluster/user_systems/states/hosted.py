@@ -1,7 +1,5 @@
 """`HostedNodes`: notices that one server's process reports for several nodes, as a test does, and checks those."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any, Final
 

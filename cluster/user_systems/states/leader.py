@@ -8,8 +8,6 @@ If several nodes have a claim, the one with the highest term is the leader. If t
 recent claim wins. A node that reports its own role has a claim while that role is "leader", whatever it sends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final

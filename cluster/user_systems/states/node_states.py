@@ -1,7 +1,5 @@
 """`NodeStates`: passes the nodes' reports to a `StateTracker`, and emits the changes, warnings and violations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial

@@ -56,8 +56,6 @@ Before you merge, add its requests to `tests/cluster/user_systems/router/tiny_no
 workload. Describe it in `docs/reference/own.md`, `docs/reference/history-formats.md` and the help of `faultline check`.
 """
 
-from __future__ import annotations
-
 from cluster.user_systems.workloads.base import Workload
 from cluster.user_systems.workloads.counters import GrowOnlyCounter, PnCounter
 from cluster.user_systems.workloads.kafka import Kafka

@@ -1,7 +1,5 @@
 """`Workload`, the base class of all workloads, with its operations, clients and key selection."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, ClassVar
 

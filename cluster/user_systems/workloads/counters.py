@@ -1,7 +1,5 @@
 """The g-counter and pn-counter workloads: add integers, and read their sum."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, ClassVar

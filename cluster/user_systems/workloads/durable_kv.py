@@ -5,8 +5,6 @@ before the next write. This workload also writes *slots*: keys that are written 
 A slot that none of them returns is read again for a few seconds, because its write may only be late.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator, Sequence
 from itertools import chain

@@ -4,8 +4,6 @@ Each key names an append-only log. As in Kafka, a client must be *assigned* logs
 offset to record how far it has read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -3,8 +3,6 @@
 Every written value is unique, so a stale read cannot pass for a fresh one.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 `cluster.check.workloads.mvcc` describes the operations.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator, Sequence
 from typing import Any, Final

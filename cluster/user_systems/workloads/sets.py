@@ -1,7 +1,5 @@
 """Maelstrom's g-set (grow-only set) and broadcast workloads. Clients add unique integers to a set and read the set."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, ClassVar
 

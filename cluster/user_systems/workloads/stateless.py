@@ -1,7 +1,5 @@
 """Maelstrom's echo and unique-ids workloads, in which a node returns the request's payload or generates a unique ID."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

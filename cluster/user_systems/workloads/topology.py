@@ -1,7 +1,5 @@
 """The network topologies of the Maelstrom-style broadcast workload, which suggests a list of neighbors to each node."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

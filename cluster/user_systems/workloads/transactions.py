@@ -4,8 +4,6 @@ A transaction is a list of *micro-operations* `[f, key, value]`, such as `[["r",
 (read), "w" (write) or "append". The response repeats the list, with the result of each read filled in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any, ClassVar
 

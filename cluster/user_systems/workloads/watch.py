@@ -4,8 +4,6 @@ Each client has two streams. It keeps the first for as long as possible, and the
 second with one that starts elsewhere. `cluster.check.workloads.watches` describes the operations.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final

@@ -12,8 +12,6 @@ Invariants:
 - The nodes receive the fault plan. A new fault is in effect once every running node has confirmed the updated plan.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import secrets

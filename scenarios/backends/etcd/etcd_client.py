@@ -9,8 +9,6 @@ Invariants:
 - Comparisons, revisions and leases have etcd's semantics. Lease TTLs are rounded up to whole seconds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import secrets

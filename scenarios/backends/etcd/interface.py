@@ -9,8 +9,6 @@ Invariants:
 - An operation is retried automatically only if it definitely had no effect.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import msgspec

@@ -8,8 +8,6 @@ Invariants:
   and passes the proxies' URLs to `build_launch`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -9,8 +9,6 @@ Invariants:
 - If the outcome of an acquisition is unknown, its lease is revoked, after which the key can no longer be created.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import OutcomeUnknown
 from scenarios.backends.etcd.interface import Compare, Kv, Put, PutResult, Refused
 
@@ -54,7 +52,7 @@ class KvLock:
     async def _create_lock_key(self, key: str, owner: str, lease: int) -> int | None:
         try:
             result = await self._kv.txn((Compare(key, "create", "=", 0),), (Put(key, owner, lease),))
-        except (OutcomeUnknown, Refused):
+        except OutcomeUnknown, Refused:
             return None
         if not result.succeeded:
             return None
@@ -65,7 +63,7 @@ class KvLock:
     async def _revoke_lease(self, lease: int) -> None:
         try:
             await self._kv.revoke(lease)
-        except (OutcomeUnknown, Refused):
+        except OutcomeUnknown, Refused:
             pass  # the lease is not renewed, so it will expire
 
     async def extend(self, name: str, owner: str, ttl_ms: int) -> bool:

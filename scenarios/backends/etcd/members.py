@@ -6,8 +6,6 @@ Invariants:
 - Host names are resolved by the system resolver, not by gRPC's.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import deque
@@ -145,7 +143,7 @@ async def resolve_members(addresses: Iterable[Address]) -> list[Member]:
     for address in addresses:
         try:
             resolved = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
-        except (socket.gaierror, UnicodeError):
+        except socket.gaierror, UnicodeError:
             unresolved.append(address.host)
             continue
         members += [

@@ -1,7 +1,5 @@
 """Opens a key-value client (`Kv`) for etcd or for faultline's built-in Raft group, depending on the URLs."""
 
-from __future__ import annotations
-
 from cluster.core.types import Rng
 from scenarios.backends.etcd.interface import Kv
 from scenarios.backends.etcd.raft_client import ATTEMPT_MS, RaftKv

@@ -11,8 +11,6 @@ Keys of `timers_ms`:
 Times are in milliseconds. To speed up or slow down a run, `scale` multiplies all timers, including the defaults.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -8,8 +8,6 @@ Invariants:
 - A read is retried even if its outcome is unknown, because it has no effect.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from urllib.parse import urlsplit

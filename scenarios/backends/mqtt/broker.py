@@ -13,8 +13,6 @@ Invariants:
 - A session is connected while its newest connection is open. A clean session ends with that connection [MQTT-3.1.2-6].
 """
 
-from __future__ import annotations
-
 import asyncio
 import hmac
 from collections.abc import Coroutine

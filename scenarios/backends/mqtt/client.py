@@ -11,8 +11,6 @@ Invariants:
 - A lost connection raises an error. The client never reconnects automatically.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from types import TracebackType

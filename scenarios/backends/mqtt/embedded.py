@@ -6,8 +6,6 @@ Invariants:
 - A broker is ready when it accepts a CONNECT, not when its port is open.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 
@@ -87,7 +85,7 @@ async def wait_for_broker(server: Server) -> None:
             if await reader.readexactly(len(_CONNACK_ACCEPTED)) == _CONNACK_ACCEPTED:
                 writer.write(b"\xe0\x00")  # DISCONNECT
                 return
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             pass
         finally:
             writer.close()

@@ -8,8 +8,6 @@ Invariants:
 - Persistent sessions survive a graceful broker restart, but not a kill.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

@@ -6,8 +6,6 @@ Commands have no socket timeout, so that the connections of a paused client proc
 Callers apply their own timeouts.
 """
 
-from __future__ import annotations
-
 import secrets
 from typing import Any, cast
 

@@ -5,8 +5,6 @@ Invariants:
 - A server is ready when it responds to PING, not when its port is open. A replica must also have finished its sync.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import shutil

@@ -3,8 +3,6 @@
 Configuration, authentication, readiness checks and replication are those of the built-in backend.
 """
 
-from __future__ import annotations
-
 import shutil
 
 from cluster.core.errors import EnvironmentFailed

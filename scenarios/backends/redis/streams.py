@@ -5,8 +5,6 @@ Invariants:
 - A stream expires an hour after its last entry, so a run leaves no streams behind on an external server.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any, cast
 

@@ -6,8 +6,6 @@ Requests are never retried. If no response arrives, the outcome is "unknown" for
 for any other request.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import Any, cast
@@ -71,7 +69,7 @@ class StoreClient:
             new_connection = connection
             try:
                 await asyncio.get_running_loop().create_connection(lambda: new_connection, HOST, port)
-            except (OSError, asyncio.CancelledError):
+            except OSError, asyncio.CancelledError:
                 new_connection.connection_lost(None)  # the next request reconnects
                 raise
         await asyncio.shield(connection.accepted)

@@ -10,8 +10,6 @@ A restarted node may have to contact a seed node to rejoin the ring. The seeds a
 key-value store, the *registry*.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import Mapping

@@ -8,8 +8,6 @@ Socket callbacks only queue inputs. A *step* then handles everything that is que
 Invariant: effects are performed in order, except that a step's disk writes are committed together at its end.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Sequence

@@ -33,8 +33,6 @@ Restarts:
     timers_ms.ring_delay: How long a node searches for a seed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, Final
@@ -217,7 +215,7 @@ def _parse_time_us(name: str, text: str) -> Micros:
         return 0
     try:
         time_us = round(float(text) * MS)
-    except (ValueError, OverflowError):  # not a number, or "inf"
+    except ValueError, OverflowError:  # not a number, or "inf"
         time_us = 0
     if not 0 < time_us <= _TIMER_MAX_US:
         raise UsageError(f"timers_ms.{name}: expected milliseconds, not {text!r}")

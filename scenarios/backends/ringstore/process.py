@@ -7,8 +7,6 @@ Invariants:
 - A node that gives up on reaching a seed exits with `EXIT_NO_SEEDS`, and may be restarted.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random
@@ -118,7 +116,7 @@ async def follow_seed_registry(
                 await open_urls(registry.urls, incarnation, rng, timeout_ms=registry.ttl_ms), registry.prefix
             )
             entry = await _renew_or_read_entry(lock, incarnation, registry.ttl_ms)
-        except (Refused, OutcomeUnknown, EnvironmentFailed):
+        except Refused, OutcomeUnknown, EnvironmentFailed:
             entry = last_entry
         seed = entry.partition(".")[0]
         if entry not in ("", last_entry) and (seed != node or entry == incarnation):

@@ -1,7 +1,5 @@
 """The wire messages and codecs between ring store nodes, their clients and the incident runner."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

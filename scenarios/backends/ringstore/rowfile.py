@@ -7,8 +7,6 @@ Invariants:
 - Cells merge by last-write-wins, as in memory, so the order of writes does not matter.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The records of a trainee's actions in an on-call drill, such as a diagnosis or a restart, and queries over them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from enum import StrEnum

@@ -7,8 +7,6 @@ Metrics start from zero in each batch, but the state of an alert carries over. A
 in which it did not fire.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

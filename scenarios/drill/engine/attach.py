@@ -9,8 +9,6 @@ Invariants:
 - Only an instructor receives the root cause before the drill ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

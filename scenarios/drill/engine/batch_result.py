@@ -1,7 +1,5 @@
 """The result of a batch in a drill."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.text.phrases import format_count

@@ -3,8 +3,6 @@
 The trainee sees a batch's number, its `BatchState`, and its logs and metrics.
 """
 
-from __future__ import annotations
-
 from scenarios.drill.engine.batch_result import BatchResult
 from scenarios.drill.engine.session import DrillSession
 from scenarios.drill.trainee.trends import BatchState, ObservedBatch

@@ -4,8 +4,6 @@ It lists the trainee's mitigations and restarts, as well as releases. Releases a
 consecutive batches.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise

@@ -8,8 +8,6 @@ Invariants:
 - Only one terminal can claim a checkpoint.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

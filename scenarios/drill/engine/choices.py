@@ -3,8 +3,6 @@
 Earlier versions of faultline offered other menus. These are still built, because drill scripts refer to their entries.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

@@ -8,8 +8,6 @@ The score compares each batch with an unmitigated batch.
 Invariant: a driver pages the trainee only when an alert rule fires on measured values, never on a schedule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol

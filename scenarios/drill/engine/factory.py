@@ -6,8 +6,6 @@ The *plan* holds the choices made for one seed, such as the candidate root cause
 runs the drill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path

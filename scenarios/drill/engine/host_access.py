@@ -4,8 +4,6 @@
 listed here.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.commands import find_leading_verb

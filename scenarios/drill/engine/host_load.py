@@ -1,7 +1,5 @@
 """Decides whether this machine was too overloaded to score a batch of a drill, and which time scale it needs."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from statistics import median_low

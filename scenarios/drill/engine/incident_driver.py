@@ -7,8 +7,6 @@ The trainee can change settings and restart processes, and an instructor can inj
 from the next batch, or at once if the spec marks the setting as live.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterable, Mapping

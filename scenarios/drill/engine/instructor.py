@@ -7,8 +7,6 @@
 The briefing reveals the root cause, so only an instructor may receive it before the drill ends.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.commands import find_leading_verb

@@ -7,8 +7,6 @@ An invitation is encoded in the name of a socket (`cluster.runtime.platform.name
 instructor's process.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ The session, the `Driver` that runs the batches, and the `Console` that performs
 `Journal`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

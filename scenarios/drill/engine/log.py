@@ -6,8 +6,6 @@ if there was one.
 A batch's result can be *invalid*, for example because the machine was overloaded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise, takewhile
 

@@ -1,7 +1,5 @@
 """Bounds what one participant of a team drill can add to its log, or make the host compute."""
 
-from __future__ import annotations
-
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.team import Member

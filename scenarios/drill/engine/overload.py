@@ -4,8 +4,6 @@ If the host is overloaded during a batch, the batch is marked invalid, and the t
 load has gone.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 

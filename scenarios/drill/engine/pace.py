@@ -13,8 +13,6 @@ fails therefore runs to its full length.
 Invariant: only a batch's start and end depend on the pace, never the way in which it is judged.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from math import inf

@@ -6,8 +6,6 @@ never ends by itself.
 The plan also holds the candidate root causes and the releases.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Sequence
 from zlib import crc32

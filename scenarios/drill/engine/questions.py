@@ -6,8 +6,6 @@ question number, and a script can answer without knowing the order of the questi
 
 # allow-file(prose): parses a trainee's free-text answer
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from enum import StrEnum

@@ -5,8 +5,6 @@ The service has recovered if its last `RECOVERY_BATCHES` batches were clean.
 `affected_batches` are the batches since the incident began, oldest first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 

@@ -8,8 +8,6 @@ There are two kinds of release:
   is not necessarily the cause.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Iterator, Sequence
 

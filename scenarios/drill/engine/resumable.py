@@ -4,8 +4,6 @@
 checkpoints. Where a field has `name=`, that name is its key in the file.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time
@@ -124,7 +122,7 @@ def _read_resumable(path: Path) -> Checkpoint | None:
 def _read_checkpoint(path: Path) -> Checkpoint | None:
     try:
         drill = read_json(path, Checkpoint, DRILL_BYTES_MAX)
-    except (OSError, UsageError):
+    except OSError, UsageError:
         return None
     return drill if drill.format <= FORMAT and not validate(drill) else None
 

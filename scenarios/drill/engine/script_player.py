@@ -1,7 +1,5 @@
 """`ScriptPlayer`: performs the actions of a drill's script, and remembers those that did not run."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

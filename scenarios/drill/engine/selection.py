@@ -8,8 +8,6 @@ trainees the same drill by sharing a seed, without revealing the incident's name
 not change the selection (see `SEEDED_SLUGS`).
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from itertools import count

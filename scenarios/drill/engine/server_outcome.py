@@ -1,7 +1,5 @@
 """What a server drill records besides its batches and actions. Times are seconds since the drill started."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

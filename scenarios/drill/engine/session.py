@@ -11,8 +11,6 @@ If the host is overloaded, `overload` slows the drill down. If it cannot, and th
 the incident, the drill ends without a score.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The text form of a change to one of the service's settings."""
 
-from __future__ import annotations
-
 SettingChange = str  # `NAME=VALUE`, such as "fencing=on"
 
 

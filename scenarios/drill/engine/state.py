@@ -1,7 +1,5 @@
 """`DrillState`: what a user interface can read of a running drill, including the times that are left."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -8,8 +8,6 @@ Invariants:
 - A member is never removed, because the drill's log refers to members by name.
 """
 
-from __future__ import annotations
-
 import unicodedata
 from collections.abc import Iterable, Mapping
 from enum import StrEnum

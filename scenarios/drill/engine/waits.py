@@ -4,8 +4,6 @@ Invariant: a wait follows only from what the trainee has done and can see. It is
 right and a wrong repair. So the wait for a recovery assumes full batches, and may end early.
 """
 
-from __future__ import annotations
-
 from scenarios.drill.engine.action_records import ActionOutcome
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.engine.pace import Pace

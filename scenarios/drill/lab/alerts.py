@@ -5,8 +5,6 @@ The baseline is the latency and throughput that were measured before the fault.
 Invariant: a condition must persist before its alert fires, so that an ordinary election pages nobody.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Iterator
 from statistics import median

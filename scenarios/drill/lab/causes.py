@@ -3,8 +3,6 @@
 Invariant: the texts are similar in length and detail and name no node, so that the menu does not reveal the answer.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -11,8 +11,6 @@ results. The protocol's terms have these meanings in the lab:
     setting change  A one-off operation. For example, `replace=n2` replaces the node n2.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Coroutine

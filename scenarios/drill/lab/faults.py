@@ -7,8 +7,6 @@ Invariant: only faults that a trainee can notice and tell apart are included. A 
 one node is excluded, because Raft masks such a fault.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from itertools import combinations

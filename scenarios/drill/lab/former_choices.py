@@ -5,8 +5,6 @@ process. It is no longer displayed, but saved drills and drill scripts refer to 
 change the ids or the texts.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from itertools import combinations, zip_longest

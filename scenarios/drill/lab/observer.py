@@ -4,8 +4,6 @@ Invariant: injected faults are hidden, and so is what a real operator could not 
 detector's suspicion is correct.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ The trainee's console can only change settings and restart processes, so each op
 example, the change `replace=n2` replaces the node n2.
 """
 
-from __future__ import annotations
-
 from scenarios.drill.lab.faults import NODES
 from scenarios.spec.model import SettingSpec
 

@@ -3,8 +3,6 @@
 Invariant: the same seed and level give the same plan.
 """
 
-from __future__ import annotations
-
 import random
 from zlib import crc32
 

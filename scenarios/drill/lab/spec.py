@@ -3,8 +3,6 @@
 With a generated spec, scoring and the debrief can treat the lab drill like any other incident.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal
 

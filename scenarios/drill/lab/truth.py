@@ -4,8 +4,6 @@
 - The whole drill has one `Rubric`, which lists the operations that can fix the fault.
 """
 
-from __future__ import annotations
-
 import re
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """`Attempt`, and the table of attempts that the debrief shows. Panes import this module, so it performs no I/O."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 

@@ -6,8 +6,6 @@ Invariant: only finished drills are compared. The figures of any other drill are
 have seen the answer, which "same cause" would reveal.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 

@@ -7,8 +7,6 @@ of change and from words. It says what a change touches, and not that the change
 Invariant: a risk only orders and marks the changes. One that no rule knows is still counted and listed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from enum import StrEnum

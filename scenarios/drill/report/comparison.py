@@ -7,8 +7,6 @@ Invariants:
 - An average omits team drills, and drills whose score is invalid or not comparable (see `exclusion_reason`).
 """
 
-from __future__ import annotations
-
 import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence

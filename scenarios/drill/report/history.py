@@ -1,7 +1,5 @@
 """The drill history: a directory with one JSON file for each of the most recent on-call drills."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

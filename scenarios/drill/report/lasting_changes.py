@@ -6,8 +6,6 @@ A *lasting change* is a difference between the servers before and after the dril
 Invariant: a result reads as having no changes only if the servers were compared in full.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Literal
 

@@ -1,7 +1,5 @@
 """Describes who took part in a team drill and what each participant did, for reports and post-mortems."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

@@ -4,8 +4,6 @@ The schedule uses spaced repetition: each success lengthens the interval (`REVIE
 also alternate between families.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from scenarios.drill.engine.resumable import DAY_S

@@ -5,8 +5,6 @@ Invariants:
 - A drill that occurs in several files, or several times in one, is returned once.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Iterator, Sequence

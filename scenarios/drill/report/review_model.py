@@ -3,8 +3,6 @@
 Times are seconds since the drill started.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

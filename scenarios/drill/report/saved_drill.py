@@ -4,8 +4,6 @@ Invariant: a saved drill stays readable in every later version of faultline (see
 is rejected with a one-line error, never partly read.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -5,8 +5,6 @@ Each batch has its own `GroundTruth`. The trainee sees none of it before the deb
 `matches_detail` checks the trainee's free-text answer.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

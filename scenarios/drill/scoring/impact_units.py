@@ -5,8 +5,6 @@ of violations. Some units count an effect that is not a violation, such as delay
 have impact.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto

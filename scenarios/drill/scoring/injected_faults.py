@@ -3,8 +3,6 @@
 Manual faults (the instructor's injections and the trainee's restarts) are omitted: the drill's journal lists them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import msgspec

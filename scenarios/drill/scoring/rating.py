@@ -1,7 +1,5 @@
 """The rating that a drill's debrief gives to each setting change, from "full fix" to "worsens impact"."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 

@@ -4,8 +4,6 @@ A rubric is built from the incident's spec and from `Effects`, the measured resu
 `scenarios.drill.effects`).
 """
 
-from __future__ import annotations
-
 from scenarios.drill.effects import Effects, changes_to_fixed_variant
 from scenarios.drill.engine.log import Rubric
 from scenarios.drill.engine.plan import DETAIL_LEVEL_MIN

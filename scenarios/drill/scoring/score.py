@@ -3,8 +3,6 @@
 The 100 points are divided into *parts*, such as diagnosis and recovery. `scenarios.drill.scoring.rules` awards them.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from math import log2
 

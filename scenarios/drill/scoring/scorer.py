@@ -6,8 +6,6 @@ Invariants:
   no score.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.drill.engine.batch_result import BatchResult

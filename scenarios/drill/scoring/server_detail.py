@@ -10,8 +10,6 @@ detail "billing", "Billing on db1, not reports" becomes "SERVER on CONTEXT , not
 
 # allow-file(prose): parses a trainee's free-text answer
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

@@ -3,8 +3,6 @@
 Times are measured on the scoring clock: the drill's elapsed time, excluding pauses.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.drill.engine.log import DrillLog

@@ -6,8 +6,6 @@ paused". This module evaluates those descriptions against the run's logs and the
 Invariant: only log lines that the trainee can see count as evidence, or are used to find an answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The alert rules of a server drill. They see the application's requests and the probes' results, never the cause."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Chooses the entries of a server drill's change log, and their order."""
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

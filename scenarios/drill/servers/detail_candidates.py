@@ -1,7 +1,5 @@
 """Lists the answers to a server drill's detail question that a trainee could guess."""
 
-from __future__ import annotations
-
 from scenarios.drill.servers.loading.definition import ServerDrill
 
 

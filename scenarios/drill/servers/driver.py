@@ -7,8 +7,6 @@ The driver starts the parts and runs the batches. `incident` injects the cause, 
 and `outcome.final_checks` tests what the trainee leaves behind.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence

@@ -1,7 +1,5 @@
 """`Incident`: injects the cause of a server drill, waits for its page, and finds what has changed since."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Coroutine

@@ -11,8 +11,6 @@ A script does not name its version, so the old numbering applies only where it g
 under its current ID, so neither scoring nor saved drills know of the old numbering.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from itertools import pairwise

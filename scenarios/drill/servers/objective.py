@@ -1,7 +1,5 @@
 """Decides whether the requests of a server drill's batch meet the service's objective."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 

@@ -1,7 +1,5 @@
 """Collects what the trainee of a server drill can observe: the logs, the processes and the application's metrics."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Finds the causes of server drills that a trainee has solved, and chooses the next one."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Proves on real servers that a cause pages, persists, and ends with each repair, for `faultline validate`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

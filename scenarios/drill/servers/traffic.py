@@ -4,8 +4,6 @@
 application. The alerts, batches and scores see only their `Request`s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 

@@ -1,7 +1,5 @@
 """`Workbench`: opens a drill's lab, fills in its ports and directories, and runs the scripts of its causes file."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -21,8 +21,6 @@ Commands are typed at the on-call console, or read from a script that also says 
 Read-only commands such as `log` are handled by the `queries` module.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from enum import StrEnum

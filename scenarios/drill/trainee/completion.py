@@ -5,8 +5,6 @@ something, such as `ps`. The modules `actions` and `queries` define them. Script
 (`faultline drill --lines`) use the same commands. The functions here are pure.
 """
 
-from __future__ import annotations
-
 from cluster.core.errors import UsageError
 from scenarios.drill.engine.plan import Plan
 from scenarios.drill.scoring.score import HINT_COST

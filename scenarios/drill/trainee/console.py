@@ -6,8 +6,6 @@ The `resolve` command declares the incident over. It is *accepted* if the latest
 *resolved* once a second clean batch has confirmed the recovery.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """`Wait`: what the trainee of a drill is waiting for, and for how long."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from math import ceil
 

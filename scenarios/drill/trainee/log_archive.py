@@ -6,8 +6,6 @@ A batch without a valid result is *rerun* under the same number. A batch's log i
 Invariant: each batch's log is kept compressed. A search decompresses one batch at a time.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Sequence
 

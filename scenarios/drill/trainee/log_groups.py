@@ -1,7 +1,5 @@
 """Groups the repeated lines of a drill's log, such as 34 failures that differ only in their order IDs."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from itertools import chain

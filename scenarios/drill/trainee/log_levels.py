@@ -6,8 +6,6 @@ Invariant: a level depends only on the record itself, which is what its process 
 charge is therefore INFO if the service considered it successful.
 """
 
-from __future__ import annotations
-
 import re
 
 from scenarios.drill.trainee.log_lines import Level

@@ -4,8 +4,6 @@ Each line is rendered from a record in a process's log file. The display may ren
 the record `lock.lost k=7` might appear as `lock lost key=7`. A search matches both forms.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import cached_property

@@ -7,8 +7,6 @@ Invariant: these types hold only what an operator of the service could see. They
 or failpoints, or how the incident's definition describes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Literal

@@ -8,8 +8,6 @@ Invariants:
 - A path on the host is reduced to its file name, because a team drill sends the log to other people's browsers.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import tempfile

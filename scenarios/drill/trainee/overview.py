@@ -3,8 +3,6 @@
 Invariant: the overview lists only processes that have run, so that it does not reveal what a mitigation would add.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 A query is a read-only command, such as `metrics` or `log`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

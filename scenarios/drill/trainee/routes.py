@@ -1,7 +1,5 @@
 """`RouteState`: what monitoring shows of the requests from one program to another, and its table."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

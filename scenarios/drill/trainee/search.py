@@ -8,8 +8,6 @@ batches would show a correctly refunded order-1001 as refunded five times. So su
 lists the matches of only one. Lab and server drills keep one service running, and list all matches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -9,8 +9,6 @@ For example, `for s in db1 db2; do redis-cli -h $s config get maxmemory; done` i
 
 # allow-file(prose): parses typed shell commands
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable

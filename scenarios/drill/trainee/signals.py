@@ -9,8 +9,6 @@ Invariant: every value comes from the records. If the service's clients do not r
 error and latency metrics are omitted.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from math import ceil

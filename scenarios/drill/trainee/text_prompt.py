@@ -1,7 +1,5 @@
 """The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.core.errors import UsageError

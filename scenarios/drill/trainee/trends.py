@@ -8,8 +8,6 @@ its highest baseline value, plus a margin on each side. A value outside that ran
 symptom or noise; this module does not distinguish between these.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from enum import StrEnum

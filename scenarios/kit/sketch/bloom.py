@@ -12,8 +12,6 @@ Mitzenmacher, "Less Hashing, Same Performance" (2006). Scalable filters: Almeida
 "Scalable Bloom Filters" (2007).
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 from typing import Protocol

@@ -16,8 +16,6 @@ probability at most δ. Conservative update: Estan and Varghese, "New Directions
 (2002).
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 from array import array

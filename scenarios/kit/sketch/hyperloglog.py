@@ -17,8 +17,6 @@ algorithm" (2007). The estimator, which Redis also uses, is from Ertl, "New card
 HyperLogLog sketches" (2017).
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 from collections import Counter

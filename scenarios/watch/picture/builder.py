@@ -1,7 +1,5 @@
 """Chooses the subject that a picture follows, and builds its `Sequence`."""
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """The picture of an incident that declares none."""
 
-from __future__ import annotations
-
 import re
 
 from scenarios.spec.picture import PictureSpec, StepRule

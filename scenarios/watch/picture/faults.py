@@ -1,7 +1,5 @@
 """The steps that a run's faults and leases add to its picture."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Fills in the rows of a run's figure from its records, as `scenarios.spec.figure` declares them."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The earlier moments of a run, through which a speaker can step."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.watch.messages import RunUpdate

@@ -1,7 +1,5 @@
 """Keeps the records that a run's picture may need."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 from typing import Any, Final
 

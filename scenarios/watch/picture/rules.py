@@ -1,7 +1,5 @@
 """Applies a picture's rules to a run's records."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

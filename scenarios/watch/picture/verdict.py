@@ -1,7 +1,5 @@
 """Makes the picture of a finished run agree with its verdict, since rules cannot foresee every setting and fault."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.telemetry.display.sequence import Step, Tone

@@ -1,7 +1,5 @@
 """Finds mistakes in a pack's `[view.picture]` table that only the records of a real run reveal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from scenarios.watch.picture.builder import build_picture, list_run_events

@@ -1,7 +1,5 @@
 """Register histories for tests (literal, random or from a correct register) and a brute-force reference checker."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Key-value histories as JSON records, and a brute-force reference checker on Python strings and lists."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 from typing import Any

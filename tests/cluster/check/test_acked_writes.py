@@ -1,7 +1,5 @@
 """Detection of lost acknowledged writes."""
 
-from __future__ import annotations
-
 from cluster.check.acked_writes import EXAMPLES_MAX, DurabilityResult, check_acked_writes
 
 

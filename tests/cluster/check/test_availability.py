@@ -1,7 +1,5 @@
 """Measurement of gaps and outages in a client history."""
 
-from __future__ import annotations
-
 from cluster.check.availability import OUTAGE_MIN_US, Availability, GapMeter, Outage
 from cluster.core.types import MS
 from cluster.telemetry.history.history_line import HistoryLine

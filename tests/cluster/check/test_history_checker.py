@@ -1,7 +1,5 @@
 """The offline checker against brute-force checkers, on hard histories, and at its limits."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

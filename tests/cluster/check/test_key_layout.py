@@ -1,7 +1,5 @@
 """Detection of the key of an operation in each supported layout."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.formats import read

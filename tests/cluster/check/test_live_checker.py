@@ -1,7 +1,5 @@
 """The online checker on literal histories, against a brute-force checker, and at its limits."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Duplicate, missing and unexpected effects are counted separately."""
 
-from __future__ import annotations
-
 import hypothesis
 import hypothesis.strategies as st
 

@@ -1,7 +1,5 @@
 """Building operations from records: ordering, keys, pairing, resets and malformed histories."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The lab clock freezes and resumes for every process under the supervisor's control, and is monotonic."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Hypothesis strategies for every command type."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 from cluster.commands import model

@@ -1,7 +1,5 @@
 """Standard verbs and aliases parse to the released commands, whose stored form does not change."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands import VERBS, Roster, complete, display_command, find_leading_verb, model, parse, parse_script

@@ -1,7 +1,5 @@
 """Every command round-trips through its canonical text."""
 
-from __future__ import annotations
-
 from typing import get_args
 
 import pytest

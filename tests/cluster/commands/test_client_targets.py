@@ -1,7 +1,5 @@
 """The targets that only network faults accept in a lab of servers: `client`, and one port of a server."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands import Roster, complete, parse

@@ -1,7 +1,5 @@
 """Command resolution: roles become nodes, partition sides are disjoint, and faults list the links they affect."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Completions come from the verb table and the roster, and the grammar accepts them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

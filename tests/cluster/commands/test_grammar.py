@@ -1,7 +1,5 @@
 """The command grammar, verb by verb: valid lines, and the one-line errors for invalid ones."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Warnings about a command's consequences, computed from node state, voters and connectivity."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

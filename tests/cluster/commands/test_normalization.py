@@ -1,7 +1,5 @@
 """Typed and pasted lines normalize to their canonical text, and previously valid lines keep their meaning."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

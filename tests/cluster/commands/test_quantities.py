@@ -1,7 +1,5 @@
 """Quantities round-trip through their text, and invalid text parses to None."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

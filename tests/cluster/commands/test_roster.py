@@ -1,7 +1,5 @@
 """Roles resolve when a fault is injected, from the current leader, running nodes and voters."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from hypothesis import given

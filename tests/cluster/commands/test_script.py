@@ -1,7 +1,5 @@
 """Script parsing: timed commands, and all errors reported together with file, line, column and reason."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The commands of a server file: server names as targets, `reject`, and the verbs that byte streams cannot support."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

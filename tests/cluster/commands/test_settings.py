@@ -1,7 +1,5 @@
 """`set FIELD VALUE` covers every policy field, and accepts only values that a process can start with."""
 
-from __future__ import annotations
-
 import random
 
 import msgspec

@@ -1,7 +1,5 @@
 """The tunable fields: their spellings, limits and effect on a policy."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import asdict, replace
 

@@ -1,7 +1,5 @@
 """The verb table matches the grammar: everything in the help parses, and every verb has help."""
 
-from __future__ import annotations
-
 import re
 from typing import get_args
 

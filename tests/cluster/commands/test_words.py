@@ -1,7 +1,5 @@
 """The tokenizer keeps the column of each word, so that an error can point at it."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The node clock under skew and drift, and pause detection."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

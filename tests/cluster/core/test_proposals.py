@@ -1,7 +1,5 @@
 """Matching replies to waiting clients, for any overlap of proposed and applied batches."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """Complete replicas on an in-memory network: client replies and reported events."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 

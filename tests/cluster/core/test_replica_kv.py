@@ -1,7 +1,5 @@
 """Leases, sessions, watches and transactions on complete replicas, including across elections."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.effects import FromClient

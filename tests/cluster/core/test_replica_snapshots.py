@@ -1,7 +1,5 @@
 """Complete replicas with snapshots: compaction, installation and restart."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from cluster.core.effects import Persist, Persisted

@@ -3,8 +3,6 @@
 The window's statistics and φ are recomputed here from the raw intervals, without the detector's code.
 """
 
-from __future__ import annotations
-
 import math
 import statistics
 

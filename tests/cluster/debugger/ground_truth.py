@@ -4,8 +4,6 @@ The run is repeated without a trace recorder. Its Raft, gossip and detector obje
 fault table are observed directly, so nothing here passes through the records that the explanations read.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import defaultdict
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Converts a simulated run into the events and turn reports that a live lab would produce."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

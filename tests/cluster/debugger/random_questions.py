@@ -1,7 +1,5 @@
 """Asks the debugger random `why` questions about simulated runs, and checks every claim against the real run."""
 
-from __future__ import annotations
-
 import copy
 import random
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Cached simulated runs that several test modules share."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from cluster.debugger.built_in.protocols import PROTOCOLS

@@ -1,7 +1,5 @@
 """Parsing of debugger commands and patterns, including syntax errors."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The generic debugger explains a protocol that it has never seen, given only an `Explainer`."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The debugger on a recorded run of servers."""
 
-from __future__ import annotations
-
 import zlib
 
 import pytest

@@ -1,7 +1,5 @@
 """One verifier per claim type. Each checks a claim against the simulator's state, and raises `FalseClaim`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """The 14 Gossip Glomers challenges (https://fly.io/dist-sys/), each with a solution and a bug to plant in it."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import NamedTuple

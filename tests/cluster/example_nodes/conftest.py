@@ -1,7 +1,5 @@
 """A fixture that runs an example node in a headless lab."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Realistic bugs for each workload, as edits to a correct node, each with a run that exposes it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,7 +1,5 @@
 """Each Gossip Glomers command line passes a correct solution and fails an incorrect one."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster.example_nodes.challenges import CHALLENGES, install_node

@@ -1,7 +1,5 @@
 """The example nodes pass without their bugs and fail with them."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Every workload catches realistic bugs, and passes the same nodes without them."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

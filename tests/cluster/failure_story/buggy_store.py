@@ -131,7 +131,7 @@ def serve(log):
             try:
                 words = connection.recv(4096).decode().split("\r\n")[2::2]
                 connection.sendall(execute(log, *words).encode() + b"\r\n")
-            except (OSError, TypeError):  # a closed connection has no words
+            except OSError, TypeError:  # a closed connection has no words
                 selector.unregister(connection)
                 connection.close()
 

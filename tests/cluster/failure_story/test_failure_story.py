@@ -1,7 +1,5 @@
 """The story of a failure says only what the records show."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

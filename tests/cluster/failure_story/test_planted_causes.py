@@ -1,7 +1,5 @@
 """An unshrunk story shows the fault that a test has planted among harmless ones, in real runs of a buggy server."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """Fault leases: deadlines, overlapping faults, undo and heal."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

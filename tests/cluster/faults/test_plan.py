@@ -1,7 +1,5 @@
 """Fault plans: how leases compose, and how link faults affect a message."""
 
-from __future__ import annotations
-
 import random
 
 import msgspec

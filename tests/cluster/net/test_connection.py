@@ -1,7 +1,5 @@
 """`FramedConnection` and `AttachServer` over real Unix sockets: backpressure, protocol errors and disconnection."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncIterator

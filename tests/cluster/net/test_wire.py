@@ -1,7 +1,5 @@
 """Wire codecs: any input decodes to a message or raises `ProtocolError`, within size limits."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from hypothesis import example, given

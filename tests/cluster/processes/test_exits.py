@@ -1,7 +1,5 @@
 """Descriptions of process exits: the cause, and the last log lines of the process."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

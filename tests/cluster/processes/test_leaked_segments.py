@@ -1,7 +1,5 @@
 """Removing a lab's directories also removes the System V segments of its PostgreSQL servers, and no others."""
 
-from __future__ import annotations
-
 import ctypes
 import secrets
 import subprocess

@@ -1,7 +1,5 @@
 """Resource limits are raised where possible, and otherwise reported with a remedy."""
 
-from __future__ import annotations
-
 import errno
 import os
 import resource

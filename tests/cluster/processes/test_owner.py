@@ -1,7 +1,5 @@
 """The process owner with a real zygote: exit descriptions and shutdown."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

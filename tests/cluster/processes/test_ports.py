@@ -1,7 +1,5 @@
 """Port allocation: ports are free for TCP and UDP, outside the ephemeral range, and never shared between labs."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A prestarted process is handed out once, and exits with its parent if it is never used."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A process tree includes descendants that leave their group or lose their parent, and no other process."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Run directories are private, locked while their lab runs, and removed when stale."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import stat

@@ -1,7 +1,5 @@
 """The zygote isolates its children from each other's failures, and they do not outlive it."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """The report of a headless run: unmeasured values are None, and no finding is listed twice."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

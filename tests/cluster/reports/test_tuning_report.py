@@ -1,7 +1,5 @@
 """Tunings in the view, the chapters and the headless report."""
 
-from __future__ import annotations
-
 from cluster.core.types import MS, SECOND
 from cluster.reports.report import LabReport, Reporter
 from cluster.reports.tuning_report import PERIODS_REPORTED_MAX

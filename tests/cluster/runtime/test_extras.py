@@ -1,7 +1,5 @@
 """The install command for a missing extra matches the installer, and never uses the bare project name."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compiled modules are used only if all match their sources and Python version, and only eligible ones are listed."""
 
-from __future__ import annotations
-
 import ast
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The contract of `cluster.runtime.platform`. `tests/macos` runs these tests again with macOS behaviour imposed."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import fcntl

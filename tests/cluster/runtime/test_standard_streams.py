@@ -1,7 +1,5 @@
 """Output to a pipe that another process made non-blocking arrives complete, however slowly it is read."""
 
-from __future__ import annotations
-
 import io
 import os
 import threading

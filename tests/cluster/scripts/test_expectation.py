@@ -1,7 +1,5 @@
 """Write expectations at exact times. The other forms are covered by the scripts with known outcomes."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands import parse

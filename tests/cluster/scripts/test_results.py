@@ -1,7 +1,5 @@
 """Line results and the exit code derived from them."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands.script import parse_script_lines

@@ -1,7 +1,5 @@
 """Parsing, validation and placeholder expansion of server files."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

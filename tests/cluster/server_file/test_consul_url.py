@@ -1,7 +1,5 @@
 """The read mode in a `consul://` client URL."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.server_file.errors import ServerFileError

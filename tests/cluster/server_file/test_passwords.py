@@ -1,7 +1,5 @@
 """Masking of passwords."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from urllib.parse import quote_plus

@@ -1,7 +1,5 @@
 """Gossip in the simulator: the gossip rate, tuning, and the checks of a whole run."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

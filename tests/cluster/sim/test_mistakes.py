@@ -1,7 +1,5 @@
 """Every injectable bug is found at or near a known seed, and its minimized repro reproduces it."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

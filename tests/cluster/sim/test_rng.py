@@ -1,7 +1,5 @@
 """The seeded random number generator, whose values must be the same on every machine and Python version."""
 
-from __future__ import annotations
-
 from cluster.sim.rng import SeededRng
 
 

@@ -1,7 +1,5 @@
 """A simulated run is deterministic, makes progress, and injects the requested faults."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

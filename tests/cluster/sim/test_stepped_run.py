@@ -1,7 +1,5 @@
 """A run has the same outcome whether it is advanced in batches, traced, or run at once."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """The write-ahead log format: after any damage, a reader gets a prefix of what was written or an error."""
 
-from __future__ import annotations
-
 import struct
 import zlib
 

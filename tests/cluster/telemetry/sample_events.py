@@ -1,7 +1,5 @@
 """Shorthand constructors for test events."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.commands.tuning import Tuning

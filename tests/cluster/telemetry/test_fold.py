@@ -1,7 +1,5 @@
 """`fold` handles every event, keeps ground truth apart from node reports, and bounds the view."""
 
-from __future__ import annotations
-
 from typing import get_args
 
 import pytest

@@ -1,7 +1,5 @@
 """Text decodes identically from every supported encoding, or fails with a one-line error."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.text.plaintext import TextDecodeError, decode_text, describe_undecodable_byte

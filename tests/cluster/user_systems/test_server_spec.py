@@ -1,7 +1,5 @@
 """Building a lab's specification from a server file."""
 
-from __future__ import annotations
-
 import socket
 import sys
 

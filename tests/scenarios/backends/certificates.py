@@ -1,7 +1,5 @@
 """Generates test certificates: a CA, a server certificate for localhost, and a client certificate."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import time

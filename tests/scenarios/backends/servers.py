@@ -3,8 +3,6 @@
 `python -m tests.scenarios.backends.servers ENTRY` reads a payload from standard input and runs that server.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import os

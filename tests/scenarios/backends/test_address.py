@@ -1,7 +1,5 @@
 """Tests of URL parsing, and of the error messages for invalid URLs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

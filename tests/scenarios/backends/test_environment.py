@@ -1,7 +1,5 @@
 """The user's environment variables configure neither the servers that we start nor their loopback clients."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Probing real servers reports each failure in one line, without the password."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from pathlib import Path

@@ -4,8 +4,6 @@ Runs every incident, or the given ones, with each seed, two at a time. Prints a 
 failed cases. To repeat a case, pass its seed and slug.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections import Counter

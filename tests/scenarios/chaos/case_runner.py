@@ -6,8 +6,6 @@ Invariants:
 - A run that takes several times its maximum duration is killed and reported as hung.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -4,8 +4,6 @@ Invariants:
 - Consecutive seeds cycle through the fault kinds, so `len(KINDS)` seeds cover all of them for an incident.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 import msgspec

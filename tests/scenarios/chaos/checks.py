@@ -5,8 +5,6 @@ Invariants:
 - If an external signal killed a process, the verdict names that process.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

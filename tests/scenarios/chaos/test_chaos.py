@@ -3,8 +3,6 @@
 Each incident has one case in the slow tier. `python -m tests.scenarios.chaos` runs any number of cases.
 """
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

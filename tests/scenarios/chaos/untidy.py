@@ -1,7 +1,5 @@
 """A faulty runner for testing the chaos checks: it leaks a process and a file, and prints a traceback."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Drill sessions whose batches start no processes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from itertools import count

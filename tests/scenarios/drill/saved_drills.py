@@ -1,7 +1,5 @@
 """Builds saved drills under the current scoring rules, from a pattern of batches and timed commands."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.drill.effects import read_shipped

@@ -7,8 +7,6 @@ For each kind of log line, it prints how many lines are evidence, and up to N sa
 
 # ruff: noqa: T201
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

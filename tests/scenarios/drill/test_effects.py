@@ -1,7 +1,5 @@
 """The measured effects of mitigations, and the minimal fix."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

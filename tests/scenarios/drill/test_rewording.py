@@ -3,8 +3,6 @@
 `released_answers.jsonl` holds the answers that release 39103c26 offered, in order. Never regenerate or reword it.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

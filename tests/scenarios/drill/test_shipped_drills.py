@@ -1,7 +1,5 @@
 """Every shipped incident has complete drill content, and its menu of diagnoses does not reveal the right one."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Wall clock skew faults: sending, confirmation, overlap and undo."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Manual process faults are logged when the kernel confirms them, and invalid commands are rejected in one line."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Manual link faults are logged when their edge confirms them, and invalid commands are rejected in one line."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Manual response faults and failpoints get their own steps, and are applied and logged like the spec's."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Mapping
 from pathlib import Path

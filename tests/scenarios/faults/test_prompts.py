@@ -1,7 +1,5 @@
 """In a manual run, the timeline prompts before each fault and runs the approved ones like any other step."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

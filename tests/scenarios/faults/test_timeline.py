@@ -1,7 +1,5 @@
 """The fault timeline: faults start on their event or time, are logged when they take effect, and end on time."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Mapping

@@ -4,8 +4,6 @@
 then one line per message.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

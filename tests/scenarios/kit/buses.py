@@ -1,7 +1,5 @@
 """Opens buses through `open_bus` for a fake process."""
 
-from __future__ import annotations
-
 from contextlib import AbstractAsyncContextManager
 from types import SimpleNamespace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """An in-process proxy for tests, in front of an RPC server or a raw byte server."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator

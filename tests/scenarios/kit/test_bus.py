@@ -1,7 +1,5 @@
 """The bus contract, on every supported server: the built-in broker, mosquitto, Valkey and redis-server."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

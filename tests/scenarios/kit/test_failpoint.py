@@ -1,7 +1,5 @@
 """A failpoint acts on the configured hit, can hold earlier hits, and does nothing while unarmed."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 

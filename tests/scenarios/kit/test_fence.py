@@ -1,7 +1,5 @@
 """Fencing rejects stale tokens, accepts the current token repeatedly, and is separate per resource."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """In-process gateway tests: rejected requests never reach the service, and every request has one outcome."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import AsyncIterator

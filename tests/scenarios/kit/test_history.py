@@ -1,7 +1,5 @@
 """Each outcome refers to its invocation, also across a restart."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from scenarios.kit.history import History

@@ -1,7 +1,5 @@
 """Tests of each idempotency store's guarantees, and of the responses to duplicate requests."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The dump records Redis keys of every type, and then deletes them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

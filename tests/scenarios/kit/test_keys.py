@@ -1,7 +1,5 @@
 """Tests of which intents each rule gives the same idempotency key."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.kit.keys import RULES

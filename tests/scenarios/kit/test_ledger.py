@@ -1,7 +1,5 @@
 """Ledger records read back intact, and are durable before `append` returns."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every service with a database and a ledger recovers entries that were committed but not yet in the ledger."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

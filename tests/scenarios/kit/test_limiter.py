@@ -1,7 +1,5 @@
 """Tests of the in-memory limiters: a fixed-window example, and both against their definitions."""
 
-from __future__ import annotations
-
 import hypothesis
 import hypothesis.strategies as st
 import pytest

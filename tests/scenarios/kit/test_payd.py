@@ -1,7 +1,5 @@
 """In-process tests of the payment service: effects, idempotency, rejections, the ledger and crash recovery."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -32,7 +30,7 @@ async def payd(
             lived = FakeProcess(root, args or {}, tasks, toggles)
             yield await open_payd(cast(Process, lived)), lived
             raise Over
-    except* (Over, SimulatedCrash):
+    except* Over, SimulatedCrash:
         pass
 
 

@@ -1,7 +1,5 @@
 """Tests of partitions, delays, resets, and dropped or held responses, through a proxy on real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

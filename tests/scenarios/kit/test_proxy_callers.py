@@ -1,7 +1,5 @@
 """A proxy shared by several processes identifies each caller, and applies that caller's link faults."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys

@@ -1,7 +1,5 @@
 """A fault selects responses by a request field, up to its hit count per value, while it is active."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import ProtocolError

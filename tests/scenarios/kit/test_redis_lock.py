@@ -1,7 +1,5 @@
 """Tests of the Redis lock against the built-in server."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import stat

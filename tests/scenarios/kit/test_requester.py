@@ -1,7 +1,5 @@
 """Tests of how the requester retries and records timeouts, rejections and busy responses."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Each response reaches its caller, and a call whose connection closes raises `OutcomeUnknown`."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds packs for tests, and runs faultline on them."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

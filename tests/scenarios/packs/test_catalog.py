@@ -1,7 +1,5 @@
 """Packs in the catalog: paths, configured directories, clashes, imports, and when their code runs."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

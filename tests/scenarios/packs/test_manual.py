@@ -1,7 +1,5 @@
 """The examples and API names in docs/tutorials/new-incident.md and docs/reference/incident-kit.md are real."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import re

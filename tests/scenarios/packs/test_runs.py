@@ -1,7 +1,5 @@
 """Real runs of incidents from packs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

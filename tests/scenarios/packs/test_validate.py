@@ -1,7 +1,5 @@
 """`faultline new` and `faultline validate`."""
 
-from __future__ import annotations
-
 import json
 import re
 import tracemalloc

@@ -1,7 +1,5 @@
 """Warnings and errors that help the author of a pack to find a mistake."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Damaged records are rejected with their location."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

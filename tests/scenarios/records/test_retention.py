@@ -1,7 +1,5 @@
 """Retention removes the oldest run directories first, and keeps those in use and anything that is not a run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

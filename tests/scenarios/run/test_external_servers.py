@@ -1,7 +1,5 @@
 """Faults inside external servers are rejected. Faults on the links to them are allowed."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """A manual run freezes at each planned fault until the operator answers, and then applies the answer."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A process killed by a fault restarts with its data on disk, and the run continues."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Races between freezing a run and a process that stops itself at a failpoint."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from pathlib import Path

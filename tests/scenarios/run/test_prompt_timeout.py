@@ -1,7 +1,5 @@
 """A freeze that ends without an answer, by a timeout or on request, skips the fault in question."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Container, Iterable
 from pathlib import Path

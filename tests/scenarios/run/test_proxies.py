@@ -1,7 +1,5 @@
 """Each process receives the proxy's address in place of the server's, with the rest of the URL unchanged."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 from urllib.parse import urlsplit

@@ -3,8 +3,6 @@
 If an incident's faults target the servers themselves, external servers are rejected before anything starts.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack

@@ -1,7 +1,5 @@
 """Servers that exit unexpectedly are restarted with backoff."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from scenarios.run.restarts import ServerRestarts

@@ -1,7 +1,5 @@
 """A run's servers: lookup by backend and role, validation of backend URLs, and link faults between peers."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import ExitStack
 from pathlib import Path

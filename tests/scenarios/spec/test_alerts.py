@@ -1,7 +1,5 @@
 """Validation of `[[drill.alert]]` in an incident spec."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

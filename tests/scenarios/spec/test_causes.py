@@ -1,7 +1,5 @@
 """`[[drill.cause]]` tables are validated, and each gives an ordinary spec."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

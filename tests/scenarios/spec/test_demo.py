@@ -1,7 +1,5 @@
 """Validation of `[demo]` in an incident spec."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Validation of `[[drill.diagnosis]]`, and the `right` and `wrong` fields that are derived from it."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

@@ -1,7 +1,5 @@
 """Defaults and validation of the `[drill]` table."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Validation of faults and links in an incident spec: each error is one line that begins with the key."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

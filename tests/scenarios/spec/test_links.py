@@ -1,7 +1,5 @@
 """LinkSpec selectors, and the rules that active faults give each link."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.faults.plan import LinkFault

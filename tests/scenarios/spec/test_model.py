@@ -1,7 +1,5 @@
 """Loading `incident.toml`: each error is one line that names the file, the key and the expected value."""
 
-from __future__ import annotations
-
 import importlib
 import re
 from pathlib import Path

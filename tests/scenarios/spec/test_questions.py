@@ -1,7 +1,5 @@
 """The audience question of every incident's demo."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.catalog import load_incident, load_specs

@@ -1,7 +1,5 @@
 """The `[view]` table of an incident spec: validation, field lookup and comparisons."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

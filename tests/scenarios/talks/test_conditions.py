@@ -1,7 +1,5 @@
 """A talk's values and conditions, on simulated runs whose real events are known."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.talks.conditions import Condition

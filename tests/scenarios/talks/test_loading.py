@@ -1,7 +1,5 @@
 """Reading a talk's file."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

@@ -3,8 +3,6 @@
 Run this module to print a digest of all frames, for comparison between processes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Talks in the simulator: exact stops, message rules, the checkers, and the speaker's own actions."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """The runs of a settings matrix, and its table layout."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

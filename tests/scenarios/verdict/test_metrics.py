@@ -1,7 +1,5 @@
 """The metrics behind alerts, computed from synthetic records, and when an alert fires."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

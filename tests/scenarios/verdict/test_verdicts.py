@@ -1,7 +1,5 @@
 """The verdicts PASS, FAIL, VACUOUS and ERROR on synthetic records, and tamper detection for sealed runs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

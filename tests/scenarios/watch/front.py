@@ -3,8 +3,6 @@
 `python -m tests.scenarios.watch.front RUNS_DIR`
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

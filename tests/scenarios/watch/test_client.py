@@ -1,7 +1,5 @@
 """Watching and controlling a run from another process: records, setting changes, manual faults and cleanup."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

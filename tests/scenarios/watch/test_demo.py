@@ -1,7 +1,5 @@
 """Demo captions and counters, which are derived only from a run's records."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

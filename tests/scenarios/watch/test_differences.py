@@ -1,7 +1,5 @@
 """Comparing two runs, using the incident spec's conditions for good and bad values."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Playback of a finished run delivers the same records in timestamp order."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.watch.playback import Playback

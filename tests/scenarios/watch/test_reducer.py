@@ -1,7 +1,5 @@
 """Folding records into a run's rows, faults, processes and window, whatever the order in which files arrive."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tailing record files delivers each line once, complete and in order, however the file grows."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from tempfile import TemporaryDirectory
 

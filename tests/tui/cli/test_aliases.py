@@ -1,7 +1,5 @@
 """Standard names for options and values parse to the same values as the released names."""
 
-from __future__ import annotations
-
 import importlib
 import json
 import re

@@ -1,7 +1,5 @@
 """An expected failure is one line on standard error; an unexpected one is reported as an internal error."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import os

@@ -1,7 +1,5 @@
 """Full garbage collection waits for idle input, and keeps Python's threshold for when it is due."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Reading lines from pipes, files and devices."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

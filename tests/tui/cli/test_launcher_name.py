@@ -1,7 +1,5 @@
 """Commands in messages use the name by which faultline was started."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """The menu's entries follow the catalogs, the installed programs and the user's files."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

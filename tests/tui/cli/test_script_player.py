@@ -1,7 +1,5 @@
 """Script lines are submitted in order, and never early."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Talks, servers and help are reached by name, and a user's own file or program keeps that name."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The rows that are drawn while the dashboard loads."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

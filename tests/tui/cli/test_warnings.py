@@ -1,7 +1,5 @@
 """Faults without effect, operation types without a success and incomplete recordings are reported as warnings."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Output fits the terminal, up to a maximum readable width."""
 
-from __future__ import annotations
-
 import pytest
 
 from tui.cli import LazyCommandGroup, run

@@ -1,7 +1,5 @@
 """Regenerates the golden screens: `python -m tests.tui.golden`. Review the diff before committing."""
 
-from __future__ import annotations
-
 import asyncio
 
 from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, golden_path, render_scene

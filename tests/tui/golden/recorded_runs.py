@@ -5,8 +5,6 @@ Only the runs' messages are stored. The incident list and the spec come from the
 `python -m tests.tui.golden.recorded_runs RUNS_DIR SLUG` stores the newest pair from a runs directory.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The scenes behind the golden screens: a starting state, the keys to press, and the terminal sizes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path

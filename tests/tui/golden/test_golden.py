@@ -1,7 +1,5 @@
 """The dashboard matches the golden screens, and the golden files are well-formed."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Scrapes and validates metrics as Prometheus does."""
 
-from __future__ import annotations
-
 import http.client
 import subprocess
 from collections.abc import Iterable

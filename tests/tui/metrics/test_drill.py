@@ -1,7 +1,5 @@
 """A drill's metrics match what the trainee sees, and do not reveal the answer."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The metrics of a lab, from sample views and from real processes."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -1,7 +1,5 @@
 """The metrics endpoint: its limits, its errors, and the monotonic counters behind it."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Settings: precedence of sources, aliases, invalid input and saved choices."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Contrast of Textual's own toasts, dialogs and lists, in the most demanding themes."""
 
-from __future__ import annotations
-
 import pytest
 from textual.color import Color
 

@@ -1,7 +1,5 @@
 """Confirmation dialogs, the help, the inspector and the command palette."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The first page of the help: on every screen, it fits 80x24 and names only keys that work."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 from typing import Any, get_args

@@ -1,7 +1,5 @@
 """The menu's keys, the ways into it, and ctrl+c under every kind of dialog."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """Entering and leaving presentation mode (`B`)."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tui import sample_views as views

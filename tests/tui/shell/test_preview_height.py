@@ -1,7 +1,5 @@
 """The space for the command line's preview in the running app."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tui.builders import ui_state

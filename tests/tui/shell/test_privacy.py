@@ -1,7 +1,5 @@
 """Presentation mode shows events, but no details of the machine or its user."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Quitting asks before it stops anything, and pressing the key again confirms."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 from textual.widgets import Button, Static

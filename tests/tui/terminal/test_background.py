@@ -1,7 +1,5 @@
 """The terminal's background colour reply is parsed and never mistaken for keys."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tui.terminal.test_input_parser import SILENCE, parse

@@ -1,7 +1,5 @@
 """Changed pane lines are written directly, and Textual renders the frame if a pane is covered."""
 
-from __future__ import annotations
-
 import pytest
 from textual.strip import Strip
 

@@ -1,7 +1,5 @@
 """From a terminal's bytes to events, through the tokenizer and the parser: only typed keys become keys."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

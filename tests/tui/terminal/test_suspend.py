@@ -1,7 +1,5 @@
 """Suspending requires job control. `tests/e2e/test_dashboard.py` tests it in a real terminal."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

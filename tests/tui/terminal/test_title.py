@@ -1,7 +1,5 @@
 """The content of the terminal title, and when it is written and restored."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

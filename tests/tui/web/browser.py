@@ -1,7 +1,5 @@
 """Headless Chromium for tests of the shared page. The fixtures in `conftest.py` start one for each module."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """`Client`: a viewer that speaks the page's protocol without a browser."""
 
-from __future__ import annotations
-
 import json
 import ssl
 from collections.abc import AsyncIterator, Callable

@@ -1,7 +1,5 @@
 """`SampleScreen`: a screen that tests edit, and a record of the input that its viewers send."""
 
-from __future__ import annotations
-
 import asyncio
 
 from tui.browser.frames import Frame, Span

@@ -1,7 +1,5 @@
 """Row encoding, and the broadcast of changed rows."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 

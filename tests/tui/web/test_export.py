@@ -1,7 +1,5 @@
 """Exported pages, in headless Chromium without a network. Most use the stored rehearsal with other captions."""
 
-from __future__ import annotations
-
 import html
 import io
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The mirror of a running dashboard, and the host's links dialog."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The page in headless Chromium, directly and behind nginx."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import re

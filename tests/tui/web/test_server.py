@@ -1,7 +1,5 @@
 """The sharing server on loopback: tokens, Host and Origin checks, input validation, downloads, limits and TLS."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import ssl

@@ -1,7 +1,5 @@
 """The network settings, and the `--share` options of each command."""
 
-from __future__ import annotations
-
 import importlib.util
 import re
 import socket

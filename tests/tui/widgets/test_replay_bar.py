@@ -1,7 +1,5 @@
 """The replay timeline and the chapter row."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

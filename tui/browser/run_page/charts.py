@@ -1,7 +1,5 @@
 """Draws the page's two SVG charts. The text of each span must be escaped already."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 

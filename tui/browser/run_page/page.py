@@ -1,7 +1,5 @@
 """`Page`: renders a timeline as HTML."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Draws the story of an application as a sequence picture, like that of an incident."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import PurePath
 

@@ -1,7 +1,5 @@
 """`Timeline`: a run's operations, faults, leaders and logs on one time scale, and the witnesses among them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """`faultline app`: try every fault at every request of an application. See `cluster.user_systems.app_cells`."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

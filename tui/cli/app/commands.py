@@ -1,7 +1,5 @@
 """`Commands`: the command lines that a table's report and pages suggest. They have no passwords."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Builds the JSON report of `faultline app`."""
 
-from __future__ import annotations
-
 from cluster.user_systems.app_cells.plan import Cell
 from cluster.user_systems.app_cells.story import CellStory
 from cluster.user_systems.app_cells.table import Failure, Table

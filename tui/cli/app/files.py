@@ -1,7 +1,5 @@
 """`TableFiles`: writes the repros, the pages and a failed baseline's log. No error here ends the table."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Lays out a table's rows and marks. Every cell has run, and only the display is shortened."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby

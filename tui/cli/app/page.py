@@ -1,7 +1,5 @@
 """Renders a table as one HTML page, with every row and the story of every failed cell."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

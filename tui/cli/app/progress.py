@@ -1,7 +1,5 @@
 """`TableProgress`: shows a table on standard error while it fills in."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -1,7 +1,5 @@
 """Formats a table for the terminal: while it fills in, and at the end."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from typing import Final

@@ -1,7 +1,5 @@
 """The sentences about a route that real time cannot see."""
 
-from __future__ import annotations
-
 from cluster.user_systems.app_cells.unseen import UnseenRoute
 
 

@@ -1,7 +1,5 @@
 """The sentences about a table that its report, its page and its JSON document share."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Final
 

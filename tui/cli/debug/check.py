@@ -3,8 +3,6 @@
 `cluster.lab.session.history_files` reads and checks each history. `check_log` reports on the log of a Raft.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import shutil
@@ -362,7 +360,7 @@ def check_in_workers(check: Callable[[str], Result], paths: Sequence[str]) -> It
     with ExitStack() as stack:
         try:
             pool = stack.enter_context(process_pool(jobs, "fork"))
-        except (OSError, NotImplementedError):  # some containers lack the semaphores that a pool needs
+        except OSError, NotImplementedError:  # some containers lack the semaphores that a pool needs
             futures = {}
         else:
             futures = {path: pool.submit(_capture_output, check, path) for path in small_files}

@@ -1,7 +1,5 @@
 """The report of `faultline check` on the log of a Raft."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from typing import Any

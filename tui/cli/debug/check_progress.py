@@ -4,8 +4,6 @@ On a terminal, one line is updated in place, and is erased before the report. In
 every 10 seconds. Short checks print no progress.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The results of an application's checks, as its recording has them. `faultline check` cannot run them again."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Connects the pdb of a simulated node to the terminal, or to the lines of a script on standard input."""
 
-from __future__ import annotations
-
 import importlib
 import signal
 import sys
@@ -72,6 +70,6 @@ class PdbConsole:
             importlib.import_module("readline")  # gives `input` a history and line editing
         try:
             return input(prompt)
-        except (EOFError, KeyboardInterrupt):
+        except EOFError, KeyboardInterrupt:
             self.show("")
             raise

@@ -10,8 +10,6 @@ Exit codes:
   Also, as in `sim`, a script line never succeeded.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, closing

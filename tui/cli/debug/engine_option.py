@@ -1,7 +1,5 @@
 """Turns `--engine` and `--jobs` into the engine of a sweep."""
 
-from __future__ import annotations
-
 from cluster.processes.limits import check_limits
 from cluster.sim.sweep.engines import Engine, process_pool_engine, serial_engine
 

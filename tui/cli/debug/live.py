@@ -3,8 +3,6 @@
 The whole lab is paused between debugger commands. It is always shut down and cleaned up when faultline exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Coroutine, Iterator, Sequence

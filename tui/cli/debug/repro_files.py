@@ -4,8 +4,6 @@ A repro holds the setup of a simulated run and a recording of how the run ended 
 running the setup again gives a different run (a *divergence*), the stored recording can be shown instead.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING

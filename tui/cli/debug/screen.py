@@ -1,7 +1,5 @@
 """Opens the full-screen debugger for `faultline debug`."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Sequence

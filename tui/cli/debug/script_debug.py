@@ -1,7 +1,5 @@
 """Reports what a simulated run in `faultline debug` did with its script, with the same outcomes as `faultline sim`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

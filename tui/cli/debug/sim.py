@@ -11,8 +11,6 @@ Invariants:
 - The report is printed in full even if a repro file cannot be written.
 """
 
-from __future__ import annotations
-
 import json
 from copy import copy
 from pathlib import Path

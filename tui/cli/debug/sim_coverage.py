@@ -1,7 +1,5 @@
 """Shows what `sim --explore` has reached, in its progress line and in its report."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Saves the pages of simulated runs, and the servers' whole logs, beside their repros."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`faultline sim PROGRAM --pdb`: stop at the program's own breakpoints, without a repro and without a verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.core.errors import UsageError

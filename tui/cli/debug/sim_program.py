@@ -1,7 +1,5 @@
 """`faultline sim PROGRAM`: sweep the user's own nodes over many seeds, or replay one of their repros."""
 
-from __future__ import annotations
-
 import json
 import math
 import sys

@@ -1,7 +1,5 @@
 """Formats the report of `faultline sim PROGRAM` as text, and builds the commands that it suggests."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections import Counter

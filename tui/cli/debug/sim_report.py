@@ -1,7 +1,5 @@
 """Formats the report of `faultline sim` as text: what a sweep over many seeds exercised, and which seeds failed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec

@@ -4,8 +4,6 @@ If the simulator has changed since, the replay may differ from the saved run and
 reports the saved violation, and searches other seeds for a run that fails the same check.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The options of `faultline sim` for a server file, including `--log-dir`."""
 
-from __future__ import annotations
-
 import os
 from contextlib import ExitStack
 from functools import partial

@@ -1,7 +1,5 @@
 """Runs one setup outside a sweep. That can take minutes, so it shows its progress as a sweep does."""
 
-from __future__ import annotations
-
 import time
 
 from cluster.user_systems.sim.driver import run_program

@@ -1,7 +1,5 @@
 """Shows the progress of a sweep on standard error, and turns termination signals into interrupts."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

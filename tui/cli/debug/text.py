@@ -6,8 +6,6 @@ Invariants:
 - Each line from a pipe is executed on arrival, so the writer can choose the next command from the output.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -222,7 +220,7 @@ def _is_stdin_pipe() -> bool:
     """Return whether standard input is a pipe or a socket."""
     try:
         mode = os.fstat(sys.stdin.fileno()).st_mode
-    except (OSError, ValueError):  # closed, or not backed by a descriptor
+    except OSError, ValueError:  # closed, or not backed by a descriptor
         return False
     return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)
 

@@ -3,8 +3,6 @@
 An explicit seed selects the same drill for every user, regardless of their practice history and custom incidents.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from typing import TYPE_CHECKING

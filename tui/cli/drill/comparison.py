@@ -4,8 +4,6 @@ An *exercise* is a combination of incident, seed, difficulty level and version o
 one table per exercise.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import time

@@ -11,8 +11,6 @@ browsers.
     PATH --join                 Resume an interrupted drill whose incident was loaded from the directory PATH.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from contextlib import nullcontext

@@ -3,8 +3,6 @@
 An incident becomes *due* some time after the user last practised it. See `scenarios.drill.report.practice.next_due_s`.
 """
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Collection, Iterable, Sequence

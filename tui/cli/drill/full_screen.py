@@ -1,7 +1,5 @@
 """Runs a drill in the full-screen on-call console, the default interface of `faultline drill`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

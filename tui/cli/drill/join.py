@@ -4,8 +4,6 @@ An instructor can also start first and choose the incident. The instructor's pro
 the drill begins when a trainee accepts it with `faultline drill --join`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

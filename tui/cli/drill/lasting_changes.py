@@ -1,7 +1,5 @@
 """Prints the lasting changes of server drills: whole for `faultline drills --changes`, and briefly below its tables."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from collections.abc import Iterable, Iterator, Sequence

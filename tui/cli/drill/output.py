@@ -5,8 +5,6 @@ Invariants:
 - Writing a result never destroys data: an existing file is first copied to a numbered name, such as `ann.1.json`.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -7,8 +7,6 @@ report also rates the trainee's changes. It then shows the *minimal fix*, the sm
 incident.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from functools import cache

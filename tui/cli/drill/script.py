@@ -1,7 +1,5 @@
 """`DrillScript`: the file of `drill --script`. It is read once, because it may be standard input."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from cluster.core.errors import UsageError

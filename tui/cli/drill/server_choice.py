@@ -1,7 +1,5 @@
 """Selects a drill on real servers from the command-line options, and prepares one on the user's own application."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Callable, Sequence

@@ -6,8 +6,6 @@ without a terminal.
 Invariant: nothing printed before the drill ends identifies the incident, because the host may be a responder.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Runs a drill as lines of text, either from a script or at a prompt (`faultline drill --script` and `--lines`)."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

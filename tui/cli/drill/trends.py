@@ -1,7 +1,5 @@
 """Shows in `faultline drills` how the time to recover and the impact changed between attempts at the same cause."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby

@@ -3,8 +3,6 @@
 To *rehearse* an incident is to run and record both variants in advance, without the UI (`tui.cli.incident.rehearsal`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Iterable, Iterator, Sequence

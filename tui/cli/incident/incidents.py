@@ -1,7 +1,5 @@
 """`faultline incidents`: list the incidents and their latest verdicts."""
 
-from __future__ import annotations
-
 import click
 
 from tui.cli.exits import GOOD, USAGE

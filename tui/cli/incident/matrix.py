@@ -4,8 +4,6 @@ A *mitigation* changes one of the broken variant's settings, and its *effect* is
 change. The *minimal fix* is the smallest set of mitigations that fixes the incident.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from functools import partial

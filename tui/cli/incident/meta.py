@@ -3,8 +3,6 @@
 A metamorphic test changes some of the incident's settings, and checks that the run has the expected verdict.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

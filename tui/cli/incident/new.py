@@ -1,7 +1,5 @@
 """`faultline new DIR`: create a small working incident to edit."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from pathlib import Path

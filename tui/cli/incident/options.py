@@ -8,8 +8,6 @@ For example, in `faultline run stale-lock-holder --scale 2 --backend redis=URL`:
 A run's verdict determines the exit code: PASS 0, FAIL 1, VACUOUS 3, ERROR 4.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The file that `--export` names, for talks and incidents."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, UsageError

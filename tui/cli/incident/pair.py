@@ -1,7 +1,5 @@
 """`faultline pair SLUG`: run an incident twice with the same faults, workload and seed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

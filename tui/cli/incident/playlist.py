@@ -1,7 +1,5 @@
 """The built-in incidents of `faultline demo`."""
 
-from __future__ import annotations
-
 # In presentation order, from the simplest incident to the one with fifty processes.
 # True marks the incidents that are kept when time is short.
 PLAYLIST = {

@@ -9,8 +9,6 @@ A rehearsal checks the verdicts, and measures the two delays that the audience w
 - from the broken run's verdict until the fixed run is ready.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """`faultline run SLUG`: run the broken or the fixed variant of an incident, and report its verdict."""
 
-from __future__ import annotations
-
 import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError

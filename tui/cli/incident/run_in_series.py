@@ -6,8 +6,6 @@ that the earlier verdicts are still reported.
 Invariant: a run with lost or wrong data is never repeated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`faultline run SLUG --lines`: report an incident run as plain text, for screen readers and braille displays."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

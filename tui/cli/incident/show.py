@@ -1,7 +1,5 @@
 """`faultline show SLUG`: print an incident's report, settings, faults, errata and lesson."""
 
-from __future__ import annotations
-
 import click
 
 from cluster.core.errors import UsageError

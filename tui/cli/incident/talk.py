@@ -1,7 +1,5 @@
 """`faultline talk`: list, rehearse or present a talk."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import AsyncExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`faultline demo --talk NAME --export FILE`: save a talk as a web page."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

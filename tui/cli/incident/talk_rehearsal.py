@@ -1,7 +1,5 @@
 """Rehearses a talk: runs its steps without the UI, and saves the recording."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`faultline validate DIR`: report all errors in an incident's spec and modules, or prove a server drill's causes."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`faultline verify RUN_DIR`: recompute the verdict of a finished incident run from the records in its directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """Opens the dashboard on an incident run, for `run --watch` and `replay DIRECTORY`. No lab cluster is started."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

@@ -6,8 +6,6 @@ Invariants:
 - If those runs differ in anything else, such as the seed, they cannot be compared and the exit code is nonzero.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from scenarios.catalog import find_entry

@@ -7,8 +7,6 @@ new status is delayed until the state has *settled*, that is, stayed the same fo
 had no leader or several leaders, this is announced once, afterward.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
 
 from cluster.commands import display_command, find_leading_verb

@@ -1,7 +1,5 @@
 """`faultline attach [RUN]`: attach another client to a running lab, run commands in it, or stop the lab."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Describes what is lost when a node's damaged write-ahead log is read only up to the damage."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

@@ -4,8 +4,6 @@ There is one entry point for each source: `start_and_show_lab`, `attach_and_show
 a `Session` and passes it to `_show_session`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import importlib

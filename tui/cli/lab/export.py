@@ -1,7 +1,5 @@
 """`faultline export FILE --to jsonl|history|stdin|script`: convert a recording for other tools and commands."""
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import closing

@@ -11,8 +11,6 @@ Invariants:
 - With `--keep`, the healed lab keeps running, and the report says so.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

@@ -8,8 +8,6 @@ Invariants:
 - As in the dashboard, a command that would lose the quorum, destroy data or stop the lab needs confirmation.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """`faultline live`: start a cluster with the dashboard, the line-based client or a headless script."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`faultline attach --do COMMAND`: run commands in a running lab, and return once they are in effect."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """`faultline recover DIR`: build a new cluster from the data directory of one surviving node."""
 
-from __future__ import annotations
-
 import sys
 from functools import partial
 from pathlib import Path

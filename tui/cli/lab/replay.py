@@ -3,8 +3,6 @@
 FILE is a recording, the directory of an incident run, or a repro file from `faultline sim`.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING

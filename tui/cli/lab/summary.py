@@ -4,8 +4,6 @@ The *headless report* is the result of `faultline live --headless`, which runs a
 dashboard. The one-line summaries are printed when the user quits, and by `faultline attach`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

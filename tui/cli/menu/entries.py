@@ -1,7 +1,5 @@
 """Builds the menu's entries from the catalogs, and checks each with the code that its command would run."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Iterable, Iterator

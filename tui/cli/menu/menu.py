@@ -1,7 +1,5 @@
 """`faultline menu`: show the menu without starting a lab."""
 
-from __future__ import annotations
-
 import asyncio
 
 import click

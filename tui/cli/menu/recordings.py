@@ -1,7 +1,5 @@
 """Keeps the recordings of the server runs that the menu starts, so that it can list them as past results."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

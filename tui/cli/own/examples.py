@@ -3,8 +3,6 @@
 Invariant: no existing file is overwritten.
 """
 
-from __future__ import annotations
-
 import difflib
 import os
 import re
@@ -129,7 +127,7 @@ def _is_real_server(program: str) -> bool:
         result = subprocess.run(
             [program, argument], input=b"", capture_output=True, timeout=_VERSION_TIMEOUT_S, check=False
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return False
     return bool(_SERVER_VERSION.search(result.stdout + result.stderr))
 
@@ -211,7 +209,7 @@ def copy_examples(directory: Path) -> list[str]:
     """Copy the examples that `directory` does not have yet, and return their names."""
     try:
         directory.mkdir(parents=True, exist_ok=True)
-    except (FileExistsError, NotADirectoryError):
+    except FileExistsError, NotADirectoryError:
         raise UsageError(f"{directory} or one of its parents is not a directory; choose another path") from None
     return [
         example.name for example in EXAMPLES if _copy_new_file(EXAMPLES_DIR / example.name, directory / example.name)

@@ -3,8 +3,6 @@
 To finish the run, the lab heals all faults, stops the workload, and checks the complete client history.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

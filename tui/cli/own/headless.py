@@ -1,7 +1,5 @@
 """`faultline own --headless`: run user-supplied nodes without the dashboard, and print a report."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

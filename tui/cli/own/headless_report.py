@@ -1,7 +1,5 @@
 """Formats the report of `faultline own --headless` as text."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from functools import partial

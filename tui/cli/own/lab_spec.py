@@ -1,7 +1,5 @@
 """Turns the command-line options of `faultline own` into a `LabSpec`."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import Any

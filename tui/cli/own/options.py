@@ -3,8 +3,6 @@
 The command accepts option values in the syntax of Jepsen's Maelstrom, such as `--availability total`.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 import shutil

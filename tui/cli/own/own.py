@@ -1,7 +1,5 @@
 """`faultline own`: run a user's Maelstrom-protocol nodes, or real servers such as etcd, under faults."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Saves the recording, the page and the logs that a run leaves. No error here changes the run's result."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

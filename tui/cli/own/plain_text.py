@@ -1,7 +1,5 @@
 """Describes a lab of user-supplied nodes, for the client that prints plain lines of text."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 from cluster.core.types import NodeId

@@ -1,7 +1,5 @@
 """The one-line summary of a run of user-supplied nodes."""
 
-from __future__ import annotations
-
 from cluster.core.types import SECOND
 from cluster.reports.unchecked import describe_unchecked, find_unchecked
 from cluster.reports.user_node_report import derive_user_node_verdict

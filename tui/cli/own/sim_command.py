@@ -1,7 +1,5 @@
 """Formats the `faultline sim` command that `faultline own` suggests after a violation."""
 
-from __future__ import annotations
-
 import os
 import shlex
 

@@ -4,8 +4,6 @@ Benchmarks are the modules of `tui.tools.bench.suites`, discovered and imported 
 is not an error: the exit code shows only whether the benchmark could run.
 """
 
-from __future__ import annotations
-
 import importlib
 import json
 import pkgutil

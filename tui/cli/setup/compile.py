@@ -1,7 +1,5 @@
 """`faultline compile`: compile the hot modules to native code, to speed up long simulator sweeps."""
 
-from __future__ import annotations
-
 import sys
 
 import click

@@ -2,8 +2,6 @@
 
 # allow-file(prose): edits the scripts that Click generates
 
-from __future__ import annotations
-
 import os
 import shlex
 

@@ -1,7 +1,5 @@
 """`faultline config`: print the dashboard settings and their sources."""
 
-from __future__ import annotations
-
 import click
 
 from tui.cli.exits import GOOD, USAGE, print_error

@@ -1,7 +1,5 @@
 """`faultline doctor`: probe this machine for requirements and suggest a fix for each one that is missing."""
 
-from __future__ import annotations
-
 import errno
 import importlib.metadata
 import importlib.util

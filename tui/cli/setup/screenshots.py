@@ -4,8 +4,6 @@ A *shot* defines one screenshot: what to run, the state to wait for and the keys
 `tui.tools.screenshots.catalog`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io

@@ -1,7 +1,5 @@
 """`AutoScroll`: keeps the newest row selected while the timeline of a running lab grows, like `tail -f`."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tui.modes.debugger.panes import selection

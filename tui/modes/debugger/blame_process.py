@@ -5,8 +5,6 @@ simulation is deterministic, so the worker can rebuild the debugger's run from t
 alone. The worker exits when its parent process does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

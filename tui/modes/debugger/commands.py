@@ -1,7 +1,5 @@
 """Completion and usage hints for the debugger's command line."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.commands import find_leading_verb

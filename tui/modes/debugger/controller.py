@@ -10,8 +10,6 @@ Invariants:
 - If a key has no effect, a one-line notice below the diagram says why. The next key clears the notice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Formats the debugger's selected message for the clipboard, including text that the panes truncate on screen."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.panes import message, why
 from tui.modes.debugger.view import DebugView
 from tui.shell.input.copying import COPY_LINES_MAX, COPY_WIDTH

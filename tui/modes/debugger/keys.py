@@ -1,7 +1,5 @@
 """The keys and footer of the debugger screen, both in `faultline debug` and in the dashboard's timeline tab."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from tui.modes.debugger import picture_keys

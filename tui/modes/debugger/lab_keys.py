@@ -1,7 +1,5 @@
 """The notice for a key of the lab that the user presses in a simulation of that lab."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 # A debugger command that does what the lab's action does. Each is short enough for a notice of 80 columns.

@@ -9,8 +9,6 @@ The data passes through three stages:
 `BuiltinLabTimeline` is that object for a running lab, and `build_timeline` returns one for a recording.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import takewhile
 from typing import Final

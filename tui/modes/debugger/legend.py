@@ -1,7 +1,5 @@
 """The legend of the debugger screen."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.panes.lifelines import LIFELINE_GLYPHS
 from tui.modes.debugger.state import DebuggerState, Picture
 from tui.modes.lab import legend as lab

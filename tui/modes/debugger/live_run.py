@@ -6,8 +6,6 @@ meantime. Commands and their output are the same as in the non-interactive debug
 To keep input responsive, the diagram is rebuilt in a thread, and less often as rebuilding gets slower.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

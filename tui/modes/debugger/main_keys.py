@@ -1,7 +1,5 @@
 """The first page of the help in the timeline tab, in the debugger and on its pictures."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.lab import main_keys as lab
 from tui.shell.mode import MainKey

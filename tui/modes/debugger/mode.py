@@ -1,7 +1,5 @@
 """Registers the debugger mode with the dashboard shell: its screen, panes, keys and controller."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

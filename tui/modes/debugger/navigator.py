@@ -3,8 +3,6 @@
 For example, the user selects a vote and presses `c` to jump to the vote request that caused it.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.debugger.answers.reasons import Reason

@@ -1,7 +1,5 @@
 """The keys that show the dashboard's pictures at the debugger's selected step."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.state import DebuggerState, Picture
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES

@@ -1,7 +1,5 @@
 """`PictureSelector`: handles the keys that select a rumor, an observer or a peer in the debugger's pictures."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -4,8 +4,6 @@ A subclass builds the trace: `BuiltinLabTimeline` for the built-in nodes, and `U
 nodes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -9,8 +9,6 @@ Invariants:
 - The simulation advances in short slices and commands run in a thread, so neither blocks input. Only `pdb` blocks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -6,8 +6,6 @@ While the user compares two branches, the screen shows two diagrams. One of the 
 diagram's place, or stand beside it on a wide terminal.
 """
 
-from __future__ import annotations
-
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 

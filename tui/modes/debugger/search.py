@@ -6,8 +6,6 @@ The simulation may still be running when the user presses `n`. If there is no ne
 one appears. Any other key cancels the queued jumps.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from cluster.core.errors import UsageError

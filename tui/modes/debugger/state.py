@@ -1,7 +1,5 @@
 """The UI state of the debugger screen: the selection in its sequence diagram, and the display options."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from tui.modes.lab.state import LabState

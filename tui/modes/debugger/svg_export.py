@@ -4,8 +4,6 @@ Every piece of text has an explicit position and length, so that columns align i
 size, because a browser would otherwise shrink a long diagram to fit the window.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from rich.cells import cell_len

@@ -1,7 +1,5 @@
 """`DebugTarget`: the interface through which the debugger screen uses a simulation, a recording or a live cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Protocol
 

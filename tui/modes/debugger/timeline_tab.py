@@ -7,8 +7,6 @@ The dashboard stores the recent trace (see `RollingTrace`), and the timeline rea
 large or busy lab is not traced until then.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Protocol

@@ -3,8 +3,6 @@
 Views are immutable, except for the traces that they refer to, which are append-only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 

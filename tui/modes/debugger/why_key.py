@@ -1,7 +1,5 @@
 """The `W` key: leaves a lab screen for the answer to a question in the timeline tab, and returns from there."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

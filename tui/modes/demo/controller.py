@@ -10,8 +10,6 @@ Invariants:
 - If a live run is too slow or has an unexpected verdict, the demo announces a switch to a recording, if there is one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Exports the recorded runs of incidents as a web page, with the steps and the pictures of the demo."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from itertools import groupby

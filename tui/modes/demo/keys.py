@@ -1,7 +1,5 @@
 """The keys and footer of the demo mode."""
 
-from __future__ import annotations
-
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer

@@ -1,7 +1,5 @@
 """The symbols of the demo screen and their meanings, as listed in the help."""
 
-from __future__ import annotations
-
 from tui.widgets import sequence
 from tui.widgets.legend import Legend, Symbol
 

@@ -1,7 +1,5 @@
 """The first page of the help in a demo."""
 
-from __future__ import annotations
-
 from tui.shell.mode import MainKey
 
 MAIN_KEYS = (

@@ -1,7 +1,5 @@
 """Registers the demo mode with the dashboard shell: its screen, panes, keys and controller."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from tui.modes.demo import keys

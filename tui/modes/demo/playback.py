@@ -4,8 +4,6 @@ The presenter advances through the demo step by step. A run starts to play when 
 that run. Playback publishes its progress as `IncidentView`s, like a live run.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

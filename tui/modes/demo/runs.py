@@ -6,8 +6,6 @@ such a pair, it is the one that ships with faultline, if any.
 A *switch* replaces the displayed pair of runs. Switches run in the background, and a newer one supersedes an older one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

@@ -7,8 +7,6 @@ The screen has these parts, which `DemoMode.panes` maps to the modules that draw
 - "stage_sentence": the narrator, up to two lines that describe the run or name the fix.
 """
 
-from __future__ import annotations
-
 from textual.app import ComposeResult
 
 from tui.modes.demo.panes.steps import render_presenter_status

@@ -8,8 +8,6 @@ Each incident has five steps:
 5. "lesson": Compare the two runs and show the lesson.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, ClassVar
 
 from tui.modes.incidents.state import BROKEN, FIXED

@@ -1,7 +1,5 @@
 """`RunStepper`: shows the earlier moments of the run on stage, without affecting that run."""
 
-from __future__ import annotations
-
 import asyncio
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ A *trial* is a live run of the broken variant with the settings of a wrong fix. 
 `DemoState.trial`, so that the broken and fixed runs that the lesson compares are left as they are.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.spec.demo import HeadlineNumber

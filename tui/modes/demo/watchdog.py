@@ -3,8 +3,6 @@
 A run is a problem if it is too slow, does not start, or ends with an unexpected verdict.
 """
 
-from __future__ import annotations
-
 from scenarios.records.outcome import variant_name
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.state import BROKEN, EXPECTED_VERDICTS

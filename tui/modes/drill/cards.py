@@ -3,8 +3,6 @@
 Invariant: a card shows only a process's state and role, and what its log lines or the charted metrics also show.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Gives the on-call console's key handlers access to the running drill, its view and the UI state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

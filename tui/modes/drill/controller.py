@@ -5,8 +5,6 @@ Invariants:
 - The screen shows the effect of a command only after the drill has reported it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -4,8 +4,6 @@ The inputs are the drill's score and its `DrillLog`, which records the alerts, t
 each batch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.catalog import command_argument

@@ -1,7 +1,5 @@
 """`Debrief`: the immutable data of the review screen that follows a drill."""
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.drill.engine.server_outcome import ServerOutcome

@@ -4,8 +4,6 @@ In a dialog, the trainee selects or confirms something, such as a root cause, a 
 the trainee types free text, such as a status update. Submitting either normally executes a drill command.
 """
 
-from __future__ import annotations
-
 from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.overview import SEVERITIES
 from tui.modes.drill.console_context import ConsoleContext

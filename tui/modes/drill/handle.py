@@ -4,8 +4,6 @@ All consoles see the same `DrillView` of the drill. A handle adds what belongs t
 search, and the log of an older batch.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The keys and footer of the drill mode."""
 
-from __future__ import annotations
-
 from tui.modes.drill.state import CHANGES_PANE, CONSOLE_SCREEN, DrillState
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES

@@ -4,8 +4,6 @@ The body of the screen is a stack of *bands*, and each band is a row of panes of
 panes have no frame: each draws its heading in its first row.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import accumulate, pairwise
 from typing import NamedTuple

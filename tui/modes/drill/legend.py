@@ -1,7 +1,5 @@
 """The help screen's legends for an on-call drill: the symbols on each screen and their meanings."""
 
-from __future__ import annotations
-
 from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.widgets.legend import Legend, Symbol
 

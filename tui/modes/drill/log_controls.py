@@ -3,8 +3,6 @@
 An *event* is a kind of log line, as counted in the METRICS pane.
 """
 
-from __future__ import annotations
-
 from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.console_context import ConsoleContext

@@ -1,7 +1,5 @@
 """The first page of the help on the console, in its dialogs and in the debrief."""
 
-from __future__ import annotations
-
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell.mode import MainKey
 from tui.state import UiState

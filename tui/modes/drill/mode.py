@@ -1,7 +1,5 @@
 """Registers the drill's screens, panes and keys with the dashboard."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar

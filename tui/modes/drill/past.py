@@ -1,7 +1,5 @@
 """`PastDrill`: presents a saved result to the debrief screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

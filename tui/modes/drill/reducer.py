@@ -1,7 +1,5 @@
 """Pure functions that update the UI state of an on-call drill when the drill progresses or the focus moves."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tui.modes.drill.panes import log

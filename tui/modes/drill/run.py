@@ -10,8 +10,6 @@ Invariant: the logs and metrics in a view come from what the batches actually re
 which is the drill's hidden schedule of batches and faults.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

@@ -1,7 +1,5 @@
 """The layouts of the two drill screens: the on-call console and the debrief."""
 
-from __future__ import annotations
-
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 

@@ -1,7 +1,5 @@
 """Arranges a drill's metrics for the console: each as one series over the whole drill, with its present value."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise
 from statistics import fmean, median

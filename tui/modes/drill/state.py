@@ -1,7 +1,5 @@
 """The UI state of the drill mode."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from scenarios.drill.trainee.log_lines import LogEntry

@@ -3,8 +3,6 @@
 Invariant: until `DrillView.debrief` is set, the view does not reveal the incident's name, title or faults.
 """
 
-from __future__ import annotations
-
 from itertools import takewhile
 
 import msgspec

@@ -6,8 +6,6 @@ selected.
 A *pair* is one run of each variant.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

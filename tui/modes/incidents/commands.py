@@ -5,8 +5,6 @@ receive the command. The preview is the help that appears below the prompt while
 that can be changed during a run.
 """
 
-from __future__ import annotations
-
 from cluster.commands import find_leading_verb, parse
 from cluster.commands.dialect import Dialect, incident_dialect
 from cluster.commands.verbs import INCIDENT_VERBS_BY_NAME

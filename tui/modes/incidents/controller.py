@@ -7,8 +7,6 @@ Invariants:
 - A key acts on the incident that was selected when it was pressed, even if loading or a run is in progress.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cached_property, partial
 from pathlib import Path

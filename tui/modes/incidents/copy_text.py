@@ -1,7 +1,5 @@
 """Provides the text that the copy key puts on the clipboard on the incident screens. The text is never truncated."""
 
-from __future__ import annotations
-
 import shlex
 
 from scenarios.records.outcome import variant_name

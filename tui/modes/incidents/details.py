@@ -1,7 +1,5 @@
 """The parts of an incident's spec that the screens show, as immutable values."""
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.records.outcome import Outcome, variant_name

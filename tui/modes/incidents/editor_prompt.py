@@ -1,7 +1,5 @@
 """The prompt for typing into a shared document, in incidents whose processes are collaborative text editors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tui.modes.incidents.state import IncidentState

@@ -1,7 +1,5 @@
 """The key bindings and the footer of the screens that list and run incidents."""
 
-from __future__ import annotations
-
 from tui.modes.incidents.state import PICTURE_PANE, IncidentState
 from tui.shell.action import Action
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES, SHELL_SCOPES

@@ -1,7 +1,5 @@
 """The symbols of the incident screens and their meanings, as listed in the help."""
 
-from __future__ import annotations
-
 from tui.modes.incidents.panes import timeline
 from tui.modes.incidents.panes.drawings.strips import HIGHLIGHT_GLYPH, SHADES
 from tui.modes.incidents.panes.run_status import CHANGED_MARK

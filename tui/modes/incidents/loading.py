@@ -1,7 +1,5 @@
 """Converts incident specs and run directories into the values that the incident screens display."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The first page of the help in the catalog and on the run screen, by screen name."""
 
-from __future__ import annotations
-
 from tui.shell.mode import MainKey
 
 _RUNS = (

@@ -1,7 +1,5 @@
 """The mode for browsing and running incidents: its screens, panes, keys and controller."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 *Overrides* are the settings that the user changed for a variant's next run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.run.time_scale import retry_scale

@@ -1,7 +1,5 @@
 """The order in which an incident run's processes are listed: fault targets first, then clients, then the rest."""
 
-from __future__ import annotations
-
 import re
 
 from scenarios.watch.run_view import ObservedProcess, RunView

@@ -6,8 +6,6 @@ changes, the selection is adjusted. For example, if the selected process no long
 The screen that shows the runs has one pane for each variant. Focusing a pane selects its variant.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tui.modes.incidents.details import SettingInfo

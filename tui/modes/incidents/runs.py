@@ -7,8 +7,6 @@ Invariants:
 - A run's results go to the incident that it was started for, even if the user has since selected another.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Incremental search in the incident catalog: selects the first incident that matches every typed word."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

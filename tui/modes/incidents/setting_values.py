@@ -8,8 +8,6 @@ For example, a run finishes with `ttl=10s`, and the user then selects `ttl=2s`. 
 displayed value stays 10s until the next run starts.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from scenarios.watch.run_view import RunView

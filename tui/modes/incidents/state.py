@@ -1,7 +1,5 @@
 """The UI state of the incidents mode, and the names of an incident's variants."""
 
-from __future__ import annotations
-
 from tui.state import ModeState
 
 BROKEN = "broken"

@@ -1,7 +1,5 @@
 """One-line descriptions of the incident runs, for the terminal title and the quit dialog."""
 
-from __future__ import annotations
-
 from scenarios.records.outcome import variant_name
 from tui.modes.incidents.panes.run_status import abbreviate_run_state
 from tui.modes.incidents.state import VARIANTS

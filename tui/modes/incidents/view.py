@@ -4,8 +4,6 @@ It holds the catalog, the selected incident, and the latest run of the incident'
 either started in this *session* (since the dashboard started) or loaded from disk.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.records.outcome import Outcome

@@ -4,8 +4,6 @@ A command needs confirmation if it would leave the lab without a quorum, or dest
 `Roster` and a `Dialect`.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.commands import BY_STORED_NAME, Command, Roster, display_command, parse, predict_loss_warning

@@ -4,8 +4,6 @@ The actual state of processes, links and sides comes from the supervisor. Roles 
 that each node last sent (`NodeState`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -8,8 +8,6 @@ Invariants:
 - A usage error is shown as one line on the screen.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Container
 from functools import partial

@@ -1,7 +1,5 @@
 """Formats the selected row or the visible events of a lab pane for the clipboard, without truncation."""
 
-from __future__ import annotations
-
 from cluster.commands import display_command
 from cluster.telemetry.reducers.log_lines import display_tag
 from cluster.telemetry.view import ClusterView

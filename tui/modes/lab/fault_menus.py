@@ -1,7 +1,5 @@
 """The menus behind the lab keys that offer several faults, such as the ways to degrade a link."""
 
-from __future__ import annotations
-
 from cluster.commands.dialect import LabKind
 from cluster.commands.verb import Choice
 from cluster.commands.verbs import FAULT_DISPLAYS, faults_of

@@ -1,7 +1,5 @@
 """Selects the keys that the footer lists on each lab screen. The `keys` module declares them."""
 
-from __future__ import annotations
-
 from tui.modes.lab.state import LabState
 from tui.shell.keys import FOOTER_TAIL_PRIORITIES
 from tui.shell.mode import Footer

@@ -3,8 +3,6 @@
 The controller, the narrator's hints and the footer all use these functions, so they cannot disagree.
 """
 
-from __future__ import annotations
-
 from cluster.commands.verbs.lab_time import PACES
 from cluster.core.types import NodeId
 from cluster.telemetry.queries.quorum import is_running, voters_of

@@ -1,7 +1,5 @@
 """Declares the keys of the lab screens, each as an `Action` with its label, help text and command."""
 
-from __future__ import annotations
-
 from tui.modes.lab.replay_keys import REPLAY_ACTIONS
 from tui.shell.action import Action
 from tui.shell.keys import SHELL_SCOPES

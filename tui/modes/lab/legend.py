@@ -1,7 +1,5 @@
 """The symbols of each lab screen and their meanings, as listed in the help."""
 
-from __future__ import annotations
-
 from cluster.commands.dialect import LabKind
 from cluster.commands.verbs import faults_of
 from tui.modes.lab.panes.gossip import lag, lag_table

@@ -1,7 +1,5 @@
 """The first page of the help on each lab screen."""
 
-from __future__ import annotations
-
 from tui.shell.mode import MainKey
 from tui.state import UiState
 

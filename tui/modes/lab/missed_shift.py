@@ -1,7 +1,5 @@
 """The feedback for `w` and `i`, which change the cluster although the user may have meant `W` or `I`."""
 
-from __future__ import annotations
-
 from tui.shell.action import Action
 from tui.shell.store import CommandResponse
 

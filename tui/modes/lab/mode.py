@@ -1,7 +1,5 @@
 """`LabMode`: declares the dashboard's screens, panes, keys and help for a live or replayed cluster."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`Overview`: the facts that the summary bar and the cluster picture share, in the same form for every kind of lab."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import NamedTuple
 

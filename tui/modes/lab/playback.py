@@ -5,8 +5,6 @@ passes the result to the dashboard's store. For example, the "second-back" actio
 cluster as it was then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 

@@ -3,8 +3,6 @@
 An *episode* is a fault or a rumor together with the elections and suspicions that follow it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple

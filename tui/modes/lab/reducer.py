@@ -4,8 +4,6 @@ Each `ModeChange` class is one user action, and its `apply` method returns the n
 node. If any nodes are *marked*, the fault keys target them instead.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.commands import BY_STORED_NAME, display_command

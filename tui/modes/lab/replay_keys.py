@@ -1,7 +1,5 @@
 """The keys that control the replay of a recorded lab. The `playback` module handles them."""
 
-from __future__ import annotations
-
 from tui.shell.action import Action
 
 REPLAY_ACTIONS: tuple[Action, ...] = (

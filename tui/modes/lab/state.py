@@ -1,7 +1,5 @@
 """The UI state of the lab mode."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId

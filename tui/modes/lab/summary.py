@@ -1,7 +1,5 @@
 """One-line descriptions of the lab, for the terminal title and the quit dialog."""
 
-from __future__ import annotations
-
 from cluster.telemetry.queries.quorum import cluster_status
 from cluster.telemetry.reducers.presence import stops_on_detach
 from cluster.telemetry.view import ClusterView

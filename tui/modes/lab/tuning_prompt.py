@@ -4,8 +4,6 @@ The left and right arrow keys step through a setting's values, and each step sen
 the value that the cluster reports, never the one that was requested.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.commands.tunable_parameters import TUNABLE_PARAMETERS, TunableParameter

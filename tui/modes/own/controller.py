@@ -4,8 +4,6 @@ The base class, `LabController`, handles typed commands and most keys of the Liv
 two scrollable panes (a node's stderr and the checker's results), and a key that ends the run with the final checks.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import partial

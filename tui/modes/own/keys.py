@@ -4,8 +4,6 @@ They are the keys of the built-in lab that work with any program, and one that r
 `reject`, a partition that resets connections, and a menu of faults for their clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The legends of the screens for message nodes and servers."""
 
-from __future__ import annotations
-
 from cluster.commands.dialect import LabKind
 from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.view import SuspicionCause

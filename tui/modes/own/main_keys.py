@@ -1,7 +1,5 @@
 """The first page of the help for message nodes and servers: on the lab screens, in the timeline and in the debugger."""
 
-from __future__ import annotations
-
 from cluster.commands.dialect import LabKind
 from tui.modes.debugger import main_keys as debugger
 from tui.modes.lab import main_keys as lab

@@ -4,8 +4,6 @@ Each mode here extends a built-in mode and inherits its `name`. `Context.control
 so code that requests the built-in mode's controller gets the controller of the subclass.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 

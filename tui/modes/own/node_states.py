@@ -3,8 +3,6 @@
 The result is only for those panes. In the view itself, commands and metrics would take its blank fields for facts.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId

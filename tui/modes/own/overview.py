@@ -1,7 +1,5 @@
 """Builds the `Overview` of user-supplied nodes or servers, from whatever they report."""
 
-from __future__ import annotations
-
 from cluster.core.types import NodeId
 from cluster.scripts.expectation import WRITES_STOPPED_US
 from cluster.telemetry.event_types.servers import UNRESPONSIVE

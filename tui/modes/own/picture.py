@@ -1,7 +1,5 @@
 """Gives the moving picture the trace of user-supplied nodes, and chooses what `m` and `M` show of it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import cast

@@ -3,8 +3,6 @@
 faultline does not decode the traffic of servers, so the text states an order in time, and never a cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

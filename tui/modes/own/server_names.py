@@ -1,7 +1,5 @@
 """Replaces node IDs (n1) with server names (etcd1) in the dashboard, for a cluster of real servers such as etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 

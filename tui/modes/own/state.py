@@ -1,7 +1,5 @@
 """The UI state of the screens for user-supplied nodes (`faultline own`)."""
 
-from __future__ import annotations
-
 from cluster.core.types import Micros
 from tui.state import ModeState
 

@@ -1,7 +1,5 @@
 """Derives the state of each node or server, and the run's verdict, from the cluster view."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import NodeId

@@ -1,7 +1,5 @@
 """Opens instant replays, and drives the animation of the current film or of the maximized CLUSTER pane."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Exports a clip as a web page, from the picture or with the debugger's `export html`."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from functools import partial

@@ -1,7 +1,5 @@
 """Adds the formats that need a renderer to the debugger's `export` command."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from cluster.debugger.debugger import ReadOnlyDebugger

@@ -1,7 +1,5 @@
 """The keys that open the moving picture, and those that control a clip. Talks also use the scope "clip"."""
 
-from __future__ import annotations
-
 from tui.modes.picture.state import Playback
 from tui.shell.action import Action
 from tui.shell.mode import Footer

@@ -1,7 +1,5 @@
 """The symbols of the moving picture, as listed in the help."""
 
-from __future__ import annotations
-
 from cluster.debugger.picture.focus import LABELS, REJECTION_LABELS, Weight
 from tui.modes.picture.panes.traffic import label_style
 from tui.widgets.legend import Legend, Symbol, node_symbol

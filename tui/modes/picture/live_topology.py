@@ -3,8 +3,6 @@
 The picture of a running lab is up to a second late, because the nodes' reports must first be put in order.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.errors import UsageError

@@ -1,7 +1,5 @@
 """Registers the moving picture with the dashboard shell."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from tui.modes.lab.state import is_topology_maximized

@@ -1,7 +1,5 @@
 """`Player`: plays, pauses and steps through a film."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.debugger.picture.frames import Film

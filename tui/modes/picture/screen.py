@@ -1,7 +1,5 @@
 """The instant replay screen."""
 
-from __future__ import annotations
-
 from textual.app import ComposeResult
 
 from tui.modes.picture.view import PictureView

@@ -1,7 +1,5 @@
 """The state of an instant replay on which its footer depends."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from tui.state import ModeState

@@ -1,7 +1,5 @@
 """`LabTraces`: gives the moving picture the trace of the dashboard's running lab or recording."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The data that the instant replay screen shows."""
 
-from __future__ import annotations
-
 from cluster.debugger.picture.frames import Frame
 from tui.modes.picture.state import Playback
 from tui.state import ModeView

@@ -5,8 +5,6 @@ closing it cancels the work. A second `I`, and the menu's keys after it, wait fo
 other key as ignored.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from contextlib import closing

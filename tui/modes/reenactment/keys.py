@@ -1,7 +1,5 @@
 """The keys that re-enact a lab's run or save it. They work on the lab's screens and in its timeline tab."""
 
-from __future__ import annotations
-
 from tui.shell.action import Action
 
 REENACT = Action(

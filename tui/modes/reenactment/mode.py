@@ -1,7 +1,5 @@
 """Registers the keys `I` and `S` with the dashboard shell."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """`ReenactedRun`: a simulated run that the dashboard opens in the debugger, and later discards."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import sys

@@ -1,7 +1,5 @@
 """Handles the speaker's keys in a talk. If a live step goes wrong, the rest of its part comes from the recording."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Coroutine, Sequence

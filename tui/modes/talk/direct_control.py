@@ -1,7 +1,5 @@
 """Turns the speaker's keys in a simulated picture into a selection, and into actions on it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, TypeVar
 

@@ -1,7 +1,5 @@
 """Exports a talk as a web page, with the pictures of the talk screen's stage."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The keys of a talk: those of the demo, with parts in place of incidents, and those for leaving the script."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.text.durations import format_duration

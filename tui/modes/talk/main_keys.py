@@ -1,7 +1,5 @@
 """The first page of the help in a talk."""
 
-from __future__ import annotations
-
 from tui.shell.mode import MainKey
 
 _SCRIPT = (

@@ -1,7 +1,5 @@
 """Registers a talk with the dashboard shell."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tui.modes.demo.mode import DemoMode

@@ -1,7 +1,5 @@
 """The talk screen: one stage, with a caption below it."""
 
-from __future__ import annotations
-
 from textual import events
 from textual.app import ComposeResult
 

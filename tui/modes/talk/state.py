@@ -1,7 +1,5 @@
 """The state of a talk on which its footer depends."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.types import MS, Micros

@@ -1,7 +1,5 @@
 """The data that the talk screen shows."""
 
-from __future__ import annotations
-
 from cluster.telemetry.tracing.turns import SentMessage
 from scenarios.talks.scenes import Scene
 from scenarios.talks.talk import Step, Talk

@@ -3,8 +3,6 @@
 An entry describes either an action or a typed command (a `Verb`) that has no key.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.commands.verb import Verb

@@ -4,8 +4,6 @@ Legends take their symbols from the panes' glyph tables and use the same ASCII t
 with `--ascii` too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 from typing import Protocol

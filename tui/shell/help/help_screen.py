@@ -1,7 +1,5 @@
 """The help overlay: the current screen's main keys, a searchable list of all its keys, and a legend of its symbols."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from textual import events

@@ -1,7 +1,5 @@
 """The provider that lists and searches actions in Textual's command palette."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Protocol, cast

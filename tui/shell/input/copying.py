@@ -1,7 +1,5 @@
 """Implements the dashboard's copy keys: collects a row, a pane, the screen or the mouse selection for the clipboard."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 

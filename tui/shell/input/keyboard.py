@@ -4,8 +4,6 @@
 the help screen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tui.shell import reducer as r

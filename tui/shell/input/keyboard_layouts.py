@@ -4,8 +4,6 @@ A terminal sends the letter, not the position of its key, and the layouts of one
 could therefore inject the wrong fault.
 """
 
-from __future__ import annotations
-
 import unicodedata
 
 # Each is the first word in the Unicode names of its letters.

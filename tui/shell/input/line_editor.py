@@ -5,8 +5,6 @@ Invariants:
 - The caret is always within the line, and typed text cannot grow the line beyond `LINE_CHARS_MAX`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 

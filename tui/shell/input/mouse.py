@@ -1,7 +1,5 @@
 """Routes mouse clicks to the tabs, the footer's key hints, or to the current mode."""
 
-from __future__ import annotations
-
 from tui.shell import reducer as r
 from tui.shell.controller import Click, Context
 from tui.shell.input.keyboard import Keyboard

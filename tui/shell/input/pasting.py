@@ -4,8 +4,6 @@ Every field holds one line. Several lines are rejected, because `put color red` 
 different command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.text.phrases import format_count

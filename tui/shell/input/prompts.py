@@ -4,8 +4,6 @@ The mode that opens a prompt supplies the completions and acts on the entered te
 mode.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

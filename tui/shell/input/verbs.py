@@ -1,7 +1,5 @@
 """Finds the definition (`Verb`) of a typed command."""
 
-from __future__ import annotations
-
 from cluster.commands import Verb, find_leading_verb, parse
 from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError

@@ -7,8 +7,6 @@ never use is not listed.
 A prompt is followed by its *preview*, which describes what the typed command would do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import NamedTuple

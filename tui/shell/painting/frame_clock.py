@@ -7,8 +7,6 @@ Invariants:
 - Without a change there is no frame, so an idle dashboard uses no CPU time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Protocol
 

@@ -9,8 +9,6 @@ Invariants:
   leaves, or if the cluster freezes or stops.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.telemetry.view import ClusterView

@@ -8,8 +8,6 @@ Invariants:
 - A renderer that raises shows one error line in its own pane and is reported once. Other panes are unaffected.
 """
 
-from __future__ import annotations
-
 import traceback
 from typing import Any
 

@@ -4,8 +4,6 @@ The user chooses a theme by name, or "auto" for a theme that suits the terminal'
 report its background colour is assumed to be dark.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Protocol

@@ -4,8 +4,6 @@ A short toast shares the row with the status. If the toasts need more rows, the 
 covers the *head* of the status, which names the target of the fault keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Two kinds of event are painted at once: the result of a key press, and the elect
 are painted at a lower rate.
 """
 
-from __future__ import annotations
-
 from cluster.core.types import Role
 from cluster.telemetry.events import (
     AckedWritesVerified,

@@ -3,8 +3,6 @@
 The two are measured alternately, so that other load on the machine affects both alike.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

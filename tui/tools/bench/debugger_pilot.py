@@ -9,8 +9,6 @@ It runs `faultline debug --live` in a pseudo-terminal, in three phases:
 
 # allow-file(prose): drives the real screen as a test does, and fails if a label changes
 
-from __future__ import annotations
-
 import re
 import sys
 

@@ -4,8 +4,6 @@ Each node is the `Gossip` state machine that real nodes run. Message loss and de
 Unlike `cluster.sim`, this simulation runs no Raft, clients or checkers, so it scales to 1,000 nodes.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 from itertools import count

@@ -4,8 +4,6 @@ A history has two JSON records per operation: its invocation ("invoke") and its 
 unknown outcome). As in Jepsen, `process` is the client and `f` is the operation type.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from typing import Any

@@ -3,8 +3,6 @@
 Measurements use the timestamps in the events, so delivery delays do not affect them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

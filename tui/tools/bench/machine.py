@@ -1,7 +1,5 @@
 """Describes the machine on which a benchmark runs."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import os
 import platform

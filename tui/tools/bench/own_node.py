@@ -7,8 +7,6 @@ Usage: own_node.py idle|ring|flood
 - `flood`: n1 sends to n2 as fast as it can, and n2 reads slowly.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Click parameter types for benchmark options."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ Effects are detected only from the screen contents, as a user would see them.
 
 # allow-file(prose): drives the real screen as a test does, and fails if a label changes
 
-from __future__ import annotations
-
 import os
 import re
 import sys

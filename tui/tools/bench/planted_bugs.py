@@ -1,7 +1,5 @@
 """Plants the bugs of `planted_bugs.toml` in copies of the example nodes."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 from typing import Final

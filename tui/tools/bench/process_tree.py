@@ -4,8 +4,6 @@ CPU time is the kernel's count of user and system time for all threads. The CPU 
 too, because it affects latencies.
 """
 
-from __future__ import annotations
-
 import time
 
 import msgspec

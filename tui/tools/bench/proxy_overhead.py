@@ -7,8 +7,6 @@ each round, so that other load on the machine affects both alike. Each reported 
 
 # allow-file(prose): compares enumerated values, although they look like words
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

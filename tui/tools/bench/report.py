@@ -1,7 +1,5 @@
 """Benchmark results: reports, performance targets, quantile summaries and text tables."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 It ignores colours and unsupported sequences. Each character occupies one cell, which is true of all dashboard glyphs.
 """
 
-from __future__ import annotations
-
 import re
 
 # An escape sequence (CSI, OSC, DCS or a short one), a run of printable text, or a control character.

@@ -4,8 +4,6 @@ A normal viewer reads every frame. A *stalled* viewer connects but never reads. 
 URL, including its secret token.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

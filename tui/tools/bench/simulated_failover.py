@@ -4,8 +4,6 @@ The simulator runs the same Raft core as real nodes, with a one-way network late
 of 0.1 ms. The seed determines where between two heartbeats the leader fails.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Measures the speed and the memory of `faultline sim` with the shipped etcd and Redis files."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

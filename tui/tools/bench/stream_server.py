@@ -3,8 +3,6 @@
 Usage: stream_server.py PORT
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 from contextlib import suppress

@@ -8,8 +8,6 @@ The benchmark also counts the *voided* batches: those that could not be scored, 
 overloaded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -5,8 +5,6 @@ Invariants:
 - Arrival times are taken before the output is parsed, so they exclude the parsing time.
 """
 
-from __future__ import annotations
-
 import codecs
 import fcntl
 import os

@@ -4,8 +4,6 @@ A transaction is a list of *steps* (Jepsen's micro-operations). For example, `[[
 key 3 and reads key 4. The history has two records per transaction: its invocation and its outcome.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import count
 from random import Random

@@ -3,8 +3,6 @@
 Frames are sampled between bursts of output, so that none shows a partly drawn screen.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -4,8 +4,6 @@ It runs the real app with a session that produces no events. The footer shows th
 and the clock shows the time of the cluster view.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

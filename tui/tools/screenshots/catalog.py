@@ -6,8 +6,6 @@ The scripts of the runs have the syntax of `faultline live --script`. They refer
 `followers.1` (the first follower), because the leader differs between runs. They refer to non-voters by name.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros

@@ -1,7 +1,5 @@
 """Turns recorded terminal output into coloured cells, with the terminal emulator pyte."""
 
-from __future__ import annotations
-
 import re
 from itertools import groupby
 from typing import NamedTuple

@@ -5,8 +5,6 @@ running cluster. Fixed times would not work, because election timing differs bet
 condition, no screenshot is taken.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from cluster.core.types import Micros

@@ -6,8 +6,6 @@ Invariants:
 - Development packages are imported on first use, and a missing one gives a one-line error.
 """
 
-from __future__ import annotations
-
 import importlib
 import io
 import re

@@ -4,8 +4,6 @@ The command runs in a temporary directory, which also holds its settings and sta
 the recording, and a recorded drill does not enter the user's history.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -6,8 +6,6 @@ Invariant: the activity list is built only from `DrillLog`. The drill's progress
 reveal the incident's name or a file path on the host.
 """
 
-from __future__ import annotations
-
 from msgspec import UNSET
 from msgspec.structs import replace
 

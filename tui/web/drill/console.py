@@ -12,8 +12,6 @@ Invariants:
 - A console reads the drill's state only when it receives input or is rendered, so an unused one costs no CPU time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any

@@ -5,8 +5,6 @@ The classes extend those of the single-user drill. They add two things:
 - *Overlays*: full-screen views that cover the console, such as the help or the list of team members.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

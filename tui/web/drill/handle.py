@@ -3,8 +3,6 @@
 The member's role, such as incident commander, determines which commands are allowed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Declares the keys that a team drill adds to a single-user drill, and builds the footer that lists the keys."""
 
-from __future__ import annotations
-
 from scenarios.drill.engine.team import RESPONDERS_MAX
 from tui.modes.drill import keys as drill_keys
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState

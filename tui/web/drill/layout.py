@@ -1,7 +1,5 @@
 """Arranges the panes of a team drill for display in a browser. The console has the same layout as in a terminal."""
 
-from __future__ import annotations
-
 from tui.modes.drill.layout import BORDER_CELLS, DIALOG_PANE, Band, arrange_console, build_band, divide
 from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, DEBRIEF_PANES, DrillState
 from tui.shell.screen import MULTI_PANE_SIZE

@@ -4,8 +4,6 @@ The parts are a team bar, a line that suggests the next step, and the roster and
 full-screen overlays: a guide for newcomers, the team's actions, and the ground truth.
 """
 
-from __future__ import annotations
-
 from itertools import chain
 
 from rich.cells import cell_len, set_cell_size

@@ -7,8 +7,6 @@ A console is built from the listed actions only, so a key that is added to the d
 until it is listed here. In addition, `drill.engine.team` checks the role for every command that changes the drill.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -7,8 +7,6 @@ From top to bottom, the screen has three bars, the panes, the message area and t
 help, replaces the panes.
 """
 
-from __future__ import annotations
-
 from itertools import chain
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """`serve_team_drill`: runs a team drill and its web server for the duration of an `async with` block."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager

@@ -7,8 +7,6 @@ Invariants:
   server drill's logs, findings and shell commands, in which only passwords are masked.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable

@@ -8,8 +8,6 @@ Observers are anonymous. They share one link, and each of their tabs gets its ow
 Invariant: the link alone identifies the member. No message from a browser can change the member's name or role.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from functools import partial

@@ -1,7 +1,5 @@
 """The data that is specific to a team drill, such as who is connected and who did what."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -6,8 +6,6 @@ Invariant: a token leaves this dialog only through the clipboard. The dialog is 
 neither saved to a file nor quoted in a toast.
 """
 
-from __future__ import annotations
-
 from typing import cast
 
 from textual import events

@@ -1,7 +1,5 @@
 """`Mirror`: broadcasts the screen of a Textual app to read-only viewers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from textual.app import App

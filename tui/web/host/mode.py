@@ -4,8 +4,6 @@ Like other dashboard features, sharing is a `Mode`. It has no screen of its own,
 the link.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Draws a node as a card or a tile, or a group of nodes as chips."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Divides the picture's columns among sides and cards, and its rows among the parts below the headings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from math import ceil
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Draws routed links with box-drawing characters, which join into continuous lines in every terminal."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Container, Sequence
 from itertools import takewhile

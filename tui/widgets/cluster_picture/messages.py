@@ -4,8 +4,6 @@ Invariant: a label never covers a node, a wall or another label. Without room, a
 its arrowhead or its cross.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from itertools import groupby

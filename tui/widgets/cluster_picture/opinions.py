@@ -1,7 +1,5 @@
 """Draws the column below a card: the nodes that suspect its node, and each observer's φ."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

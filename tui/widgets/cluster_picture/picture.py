@@ -1,7 +1,5 @@
 """Assembles the cluster picture from its parts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from itertools import pairwise

@@ -8,8 +8,6 @@ the outermost ports. Longer buses then pass around them:
    [ n1 ]    [ n2 ]   [ n3 ]
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Container, Hashable, Mapping, Sequence
 from typing import NamedTuple

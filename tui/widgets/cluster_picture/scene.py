@@ -1,7 +1,5 @@
 """The description of a cluster from which its picture is drawn. It has no coordinates, and every value is hashable."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Invariant: a stage depends only on its arguments, which are the same for a whole clip. So no card or link ever moves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, lru_cache
 from itertools import combinations, pairwise

@@ -5,8 +5,6 @@ n1 ────┬─▶ n4 ────┬─▶ n9
        └─▶ n7     └─▶ n2&n5     if the rows run out, nodes that pass nothing on share their sender's arrow
 """
 
-from __future__ import annotations
-
 from bisect import bisect
 from collections import Counter, defaultdict
 from collections.abc import Sequence

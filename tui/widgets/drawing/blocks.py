@@ -5,8 +5,6 @@ A *block* is one list item, rendered as one or more rows. `selected_index` is th
 Invariant: if blocks are hidden, the last row says how many, and which key reaches them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """`Canvas`: a grid of cells that can be drawn in any order and then converted to rows."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from rich.cells import cell_len

@@ -10,8 +10,6 @@ Invariants:
 Two names can be combined, as in `leader+selected`. The second is layered over the first.
 """
 
-from __future__ import annotations
-
 from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 
 # Maps each style name to its purpose. The following names are valid too:

@@ -6,8 +6,6 @@ leader of an older term, and "dead" is a node whose process is down.
 Invariant: a state is shown by shape and letter, never by colour alone, in ASCII too.
 """
 
-from __future__ import annotations
-
 from cluster.core.types import NodeId
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.telemetry.queries.quorum import current_leader

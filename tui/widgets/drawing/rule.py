@@ -1,7 +1,5 @@
 """The rule that starts each part of a screen without borders."""
 
-from __future__ import annotations
-
 from tui.state import Row, Span
 from tui.widgets.drawing.spans import clip, width_of
 

@@ -3,8 +3,6 @@
 Widths are in terminal cells. A wide character, such as 田, takes two.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from functools import lru_cache

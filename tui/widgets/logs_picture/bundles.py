@@ -1,7 +1,5 @@
 """Fits many nodes into few rows: nodes in the same situation share a row, which is called a *bundle*."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 
 from tui.widgets.logs_picture.comparison import Comparison

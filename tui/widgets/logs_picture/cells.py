@@ -1,7 +1,5 @@
 """Draws the cells of one log, and the note that follows them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

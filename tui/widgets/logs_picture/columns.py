@@ -1,7 +1,5 @@
 """Divides the indexes of the logs into a given number of columns, so that whole logs fit into any width."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise
 

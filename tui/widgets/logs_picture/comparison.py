@@ -4,8 +4,6 @@ Invariant: an entry is said to be overwritten only if some node has committed a 
 Differing from the leader is not enough, because the entry's holder may still win the next election (Raft §5.4.2).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import Enum
 from typing import NamedTuple

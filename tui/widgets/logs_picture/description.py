@@ -1,7 +1,5 @@
 """What a picture of Raft logs shows. Everything that follows from the logs is left to `comparison`."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
 from operator import attrgetter

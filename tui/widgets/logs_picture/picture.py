@@ -1,7 +1,5 @@
 """Lays out the picture of the logs: the indexes, each side's rows, the pointers below them, and the legend."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from enum import IntEnum, auto
 

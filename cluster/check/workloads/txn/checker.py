@@ -17,8 +17,6 @@ anomalies that are not cycles are:
 Elle's `cyclic-versions` is a `G0` cycle here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds the strongly connected components of a directed graph (Tarjan 1972), without recursion."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 Successors = dict[int, list[int]]  # a graph: each node with the targets of its edges

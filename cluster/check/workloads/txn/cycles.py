@@ -12,8 +12,6 @@ transaction or a *junction*, an auxiliary node that reduces the number of edges 
 The search for a short example has a work limit. The limit never hides a cycle. At worst, the example is longer.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator, Sequence
 from graphlib import TopologicalSorter

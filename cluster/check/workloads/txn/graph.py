@@ -14,8 +14,6 @@ as one dependency, and all its edges have the same kind.
 Invariant: no dependency leads from a transaction to itself.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Hashable, Sequence
 from typing import Final, NamedTuple

@@ -10,8 +10,6 @@ Transaction B depends on transaction A in one of three ways:
 - rw (read-write): A read a list that did not yet have B's append.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable
 from itertools import pairwise

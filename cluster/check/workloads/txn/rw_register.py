@@ -10,8 +10,6 @@ Each dependency is an edge of the graph: from a writer to a later writer (ww), f
 (wr), or from a reader to the writer of a later version (rw).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 

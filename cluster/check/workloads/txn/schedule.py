@@ -11,8 +11,6 @@ hold:
 - It overwrites no value that another event still has to read.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Iterable
 from enum import Enum, auto

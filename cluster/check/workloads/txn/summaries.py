@@ -1,7 +1,5 @@
 """The one-line summary of each transaction anomaly or warning that is not a cycle, as a template for its details."""
 
-from __future__ import annotations
-
 TRANSACTION_TEMPLATES = {
     "never-written": "a read of key {key} returned {element}, which no transaction wrote",
     "incompatible-order": "two reads of key {key} have different elements at index {index}: {elements}",

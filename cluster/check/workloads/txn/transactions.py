@@ -4,8 +4,6 @@ A transaction is a list of *steps*, such as `[["r", "x", null], ["w", "y", 1]]`,
 repeats the steps, with the values that were read. A transaction is *acknowledged* if its outcome is `ok`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 The checks report anomalies by adding them to an `AnomalyLog`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """`RequestDebugger`: adds an application's requests to the debugger's commands. Other runs are not affected."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from heapq import merge
 from typing import Any, ClassVar, TypeVar

@@ -1,7 +1,5 @@
 """Tells a driver whose work is over from a program that is down."""
 
-from __future__ import annotations
-
 from cluster.core.types import Micros
 from cluster.failure_story.records import StoryRecords
 from cluster.telemetry.events import ProcessChanged, UnexpectedExit

@@ -1,7 +1,5 @@
 """Answers the debugger's commands about requests: `requests`, `find`, `to` and `why`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Chooses the entries that a picture or a listing shows, and joins a prompt response to the row of its request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Requests are not steps of the trace, because scripts name steps by their numbers
 of its packet, or else the last step before it. A recording of `own` has no packets, so its entries often share a step.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from operator import attrgetter

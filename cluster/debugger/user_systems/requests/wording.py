@@ -1,7 +1,5 @@
 """Words a request and its response: briefly for the arrows of a sequence picture, and in full for the debugger."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.core.types import MS

@@ -1,7 +1,5 @@
 """Finds why a test ended without a lasting leader."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import replace

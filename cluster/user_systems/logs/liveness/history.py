@@ -1,7 +1,5 @@
 """`History`: records when the nodes of a test made progress, in bounded memory. Its times are line numbers."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """`Finding`, and the `Ending` of a test in which it is sought."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Finds why a test failed although it ended with a current leader."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """`find_stall`: chooses the finding of a failed test."""
 
-from __future__ import annotations
-
 from cluster.check.states.step import RaftState
 from cluster.core.types import Role
 from cluster.user_systems.logs.liveness.elections import find_failed_elections, find_leader_changes

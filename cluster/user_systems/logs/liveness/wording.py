@@ -1,7 +1,5 @@
 """The sentences of a `Finding`, which `check`, its JSON report and the debugger share. They name nodes by their IDs."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple, assert_never
 
 from cluster.text.durations import format_duration

@@ -4,8 +4,6 @@ gdb attaches just before the step, with breakpoints on the lines that seem to be
 runs, a second rerun stops at the first of the user's code that does.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ A process cannot be rewound, so each branch is a complete run whose trace is kep
 with one change: a dropped or delayed message, one more script line, or an undone cause.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping
 from functools import partial

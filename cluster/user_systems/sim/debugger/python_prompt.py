@@ -6,8 +6,6 @@ may need further turns to reach its next breakpoint.
 The system call must be a read or a write. Others, such as those of malloc or of the GIL, cannot safely call Python.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Final

@@ -7,8 +7,6 @@ In a Python server, it starts pdb instead. If pdb does not reach a prompt, anoth
 
 # allow-file(prose): parses the output of gdb and pdb
 
-from __future__ import annotations
-
 import os
 import re
 from collections import defaultdict

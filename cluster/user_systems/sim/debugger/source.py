@@ -8,8 +8,6 @@ Invariants:
 - Virtual time stands still at a prompt, because the simulator is waiting for that node's turn to end.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress

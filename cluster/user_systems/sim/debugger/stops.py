@@ -1,7 +1,5 @@
 """Translates a step of the debugger's trace into the node, time and message at which a rerun must stop."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final, NamedTuple, TypeGuard
 

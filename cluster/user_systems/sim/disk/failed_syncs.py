@@ -12,8 +12,6 @@ Any other sync saves the page, for two reasons:
   Losing that data would fail nearly every server, and hide the bugs that their authors can fix.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path

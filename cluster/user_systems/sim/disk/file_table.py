@@ -4,8 +4,6 @@ A record belongs to a real inode, and the host reuses those. So when the simulat
 that file's record, or the run would depend on which inode the host chose.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from contextlib import suppress

@@ -4,8 +4,6 @@ The operating system gives a changed file the real time, which is years after an
 replaced here, the shims report it as the time of the current turn.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import time

@@ -1,7 +1,5 @@
 """The disk model's record of each file, and the functions that apply a power loss to the real files."""
 
-from __future__ import annotations
-
 import os
 import stat
 import tempfile

@@ -5,8 +5,6 @@ A *crash point* lies before each send and each file operation, and at the end of
 Invariant: a random choice depends on the time of its step, not on earlier steps, which shrinking may remove.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple

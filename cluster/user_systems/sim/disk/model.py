@@ -29,8 +29,6 @@ found to hold on most file systems:
 - A move between directories leaves a durable file with one of its two names.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import stat

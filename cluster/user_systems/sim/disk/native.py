@@ -10,8 +10,6 @@ A *lenient* disk adds what ext4, XFS and btrfs have in common:
 - The kernel writes old changes back by itself.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """`Exploration`: the workloads, settings and actions from which each seed of `sim --explore` chooses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -9,8 +9,6 @@ Independent random faults rarely meet, unless they are so frequent that the clus
     6.3 s  crash n1 for 200ms           and also strike the servers on which it depends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -4,8 +4,6 @@ A loop can be correct, as when a node polls a peer until a fault ends. It theref
 messages, and only if the run is on course to exceed its message limit anyway.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict, deque
 from collections.abc import Sequence

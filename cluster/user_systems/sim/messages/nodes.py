@@ -1,7 +1,5 @@
 """`SimulatedNodes`: connects the nodes' processes to the engine, and gives each node its turns."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The network derives these choices from a message's link and send time. A change 
 later would therefore reshuffle the rest of the run. A *pin* lets such a message use its original send time instead.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Sequence

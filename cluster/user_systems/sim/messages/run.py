@@ -1,7 +1,5 @@
 """`MessageRun`: one run of message nodes, which it connects to the engine of `faultline own`."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from contextlib import closing

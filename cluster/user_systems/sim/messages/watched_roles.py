@@ -4,8 +4,6 @@ The run itself keeps inferring its leader from messages. The leader is the targe
 the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from cluster.core.types import NodeId

@@ -8,8 +8,6 @@ A repro stores no secret. Another password is no fix, but another token can be, 
 parameter with a token also has a checksum.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -5,8 +5,6 @@ Invariants:
 - A field that an older format lacks has a default that leaves the older run unchanged.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import shlex

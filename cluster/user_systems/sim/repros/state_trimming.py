@@ -1,7 +1,5 @@
 """Shortens the reported state in a recording, and keeps the steps that lead to each violation and to the end."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

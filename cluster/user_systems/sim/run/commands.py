@@ -4,8 +4,6 @@ An `every` line (a *repetition*) has an entry in the fault table, so that `heal`
 events, because the causes of a failure are sought among the faults that it injects.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """What a run tells the user about its nodes: a failed start, an unsaved term, and untested durability."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`Launcher`: the inputs of a run that belong to this machine, and so are not in its setup."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Starts the planned operations of a setup, and keeps each random choice of a run independent of the others."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import deque
 from collections.abc import Callable, Sequence

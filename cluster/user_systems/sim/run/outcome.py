@@ -1,7 +1,5 @@
 """The result of one simulated run, and the ways to observe or stop a run."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """What a run needs from its two parts: the engine, with the network and the clients, and the nodes' processes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Protocol
 

@@ -7,8 +7,6 @@ Invariants:
 - The final checks run only after complete final reads. A truncated history would show false violations.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

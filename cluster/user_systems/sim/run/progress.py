@@ -9,8 +9,6 @@ The election timeout is taken to be the longest *wait*: a time without a leader 
 A stall is only a note, because no finite wait proves that progress will never come. The watch never changes the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`ReachCounter`: counts the hard situations of a run, which tell what a search without a failure is worth."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from enum import StrEnum

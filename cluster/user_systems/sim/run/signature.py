@@ -1,7 +1,5 @@
 """`Signature`: what tells one bug from another that fails the same check."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from typing import Final

@@ -1,7 +1,5 @@
 """`StateOptions`: the user's code that a simulation runs beside the program, from `--watch` and `--invariant`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from typing import Final, NamedTuple

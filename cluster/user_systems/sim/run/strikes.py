@@ -16,8 +16,6 @@ Invariants:
 Check any change with `faultline bench search`.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import deque
 from collections.abc import Callable, Sequence

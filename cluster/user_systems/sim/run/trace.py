@@ -3,8 +3,6 @@
 Invariant: its memory does not grow with the size of the turns, such as those of a large upload.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from tempfile import SpooledTemporaryFile

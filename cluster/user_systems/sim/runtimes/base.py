@@ -2,8 +2,6 @@
 
 # allow-file(prose): parses the errors of language runtimes
 
-from __future__ import annotations
-
 import os
 import re
 import signal

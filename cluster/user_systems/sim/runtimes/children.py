@@ -5,8 +5,6 @@ a *guard*, a shell that kills the group when a pipe from this process closes. Un
 and no fork of the caller, so it also works in sweep workers and in threads.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import os
@@ -79,7 +77,7 @@ class ForkServer:
             try:
                 socket.send_fds(self._connection, [json.dumps(request).encode()], descriptors)
                 return int(self._connection.recv(32))
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 raise EnvironmentFailed(f"the fork server for Python nodes exited: {self.stop()}") from None
             except BaseException:  # after an interrupt, the next request would receive this one's response
                 self.stop()

@@ -3,8 +3,6 @@
 A wrapper script or an executable can start Python, speak tick/idle itself, or do neither. Only running it shows which.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """`GoRuntime`: builds Go source code as WebAssembly, which `shims/wasi.cjs` runs in Node.js."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import tempfile

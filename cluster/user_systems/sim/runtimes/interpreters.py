@@ -1,7 +1,5 @@
 """The runtimes for Python and Node.js, and for a wrapper that may start either."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

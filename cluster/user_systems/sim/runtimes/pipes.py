@@ -1,7 +1,5 @@
 """`PipedProcess`: the real process behind a simulated node. All waiting in real time happens here."""
 
-from __future__ import annotations
-
 import os
 import select
 import signal

@@ -15,8 +15,6 @@ Invariants:
 - Real time decides only whether a node is reported as hung. It never affects a `Turn`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """`TurnReader`: separates a node's messages from its reports, and collects both in a `Turn`."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import Final

@@ -1,7 +1,5 @@
 """Runs the compilers and interpreters that a simulation needs, and provides the cache for what they build."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

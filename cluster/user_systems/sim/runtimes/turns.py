@@ -1,7 +1,5 @@
 """What a node can tell the simulator in one turn, and the errors that end a turn."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple, Protocol
 

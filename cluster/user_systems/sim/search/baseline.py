@@ -1,7 +1,5 @@
 """Runs an application's failing seed without its faults, so that no story blames them for a stack that never works."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.commands import model

@@ -6,8 +6,6 @@ the next ones, whose outcomes are needed only if it is rejected.
 Invariant: an outcome is stored and paid for only when the caller takes it, so the workers never change a result.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import os
@@ -69,7 +67,7 @@ class CandidateRunner(ExitStack):
     def cost(self) -> int:
         return sum(outcome.cost for _, outcome in self.known if outcome)
 
-    def run_each(self, candidates: Iterator[Candidate]) -> Generator[ProgramOutcome | None, None, None]:
+    def run_each(self, candidates: Iterator[Candidate]) -> Generator[ProgramOutcome | None]:
         """Yield the outcomes in order. Close the generator to cancel the runs that began early."""
         ahead: deque[tuple[Candidate, Future[ProgramOutcome | None] | None]] = deque()
         with NamedTemporaryFile(dir=self.launcher.work_dir or None) as lease:
@@ -150,5 +148,5 @@ def _run(launcher: Launcher, candidate: Candidate, lease: str = "") -> ProgramOu
 
     try:
         return run_program(launcher._replace(cutoff=candidate.cutoff), candidate.setup, watch=watch)
-    except (EnvironmentFailed, PrecheckFailed):  # a node that fails to start has another bug
+    except EnvironmentFailed, PrecheckFailed:  # a node that fails to start has another bug
         return None

@@ -1,7 +1,5 @@
 """Finds the files that have changed during a sweep of servers. They can explain why two runs of a seed differ."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

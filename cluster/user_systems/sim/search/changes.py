@@ -4,8 +4,6 @@ Invariant: an experiment keeps the run's other choices: each message's latency a
 target, and the end of the workload.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial

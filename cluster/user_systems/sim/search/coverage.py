@@ -1,7 +1,5 @@
 """`Coverage`: what the seeds of `sim --explore` have reached, and what they never have."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

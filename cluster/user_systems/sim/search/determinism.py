@@ -1,7 +1,5 @@
 """Verifies that a run repeats exactly in fresh processes, and explains a difference."""
 
-from __future__ import annotations
-
 import os
 from binascii import a2b_base64
 from collections import Counter

@@ -4,8 +4,6 @@ Every edit of a run moves the signal within a driver's loop. So a run without th
 search that trusted the check alone would replace a real bug by a half-done step.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.types import MS

@@ -1,7 +1,5 @@
 """Edits the times of a setup's faults and operations, for the shrinker."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 

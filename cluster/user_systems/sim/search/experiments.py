@@ -12,8 +12,6 @@ Changes of one kind form a *family*, which is tested in batches of 1, 1, 2, 4…
 of eight dropped messages, one rerun has ruled out all eight. Otherwise the batch is halved, until one change remains.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads and replays the repros that `sim --known` names."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from pathlib import Path

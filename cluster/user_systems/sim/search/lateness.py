@@ -1,7 +1,5 @@
 """Continues a run whose check has waited in vain, to find out whether its work is lost or only late."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Final
 
@@ -42,7 +40,7 @@ def continue_run(
     token = OVERTIME.set(overtime)
     try:
         longer = run_program(launcher, outcome.setup, watch=limit_turns(outcome, turns_max, progress))
-    except (EnvironmentFailed, UsageError):  # a rare task that cannot be simulated must not cost the report
+    except EnvironmentFailed, UsageError:  # a rare task that cannot be simulated must not cost the report
         return overtime.result
     finally:
         OVERTIME.reset(token)

@@ -12,8 +12,6 @@ therefore have too many needs, and never too few. A failure is known only if a r
 it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple, TypeGuard
 

@@ -6,8 +6,6 @@ Invariants:
 - A program that has not changed never passes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Derives the verdict of a sweep of a user's program, and builds its report."""
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

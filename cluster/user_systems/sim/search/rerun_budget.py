@@ -10,8 +10,6 @@ a bug that the first has hidden, because a check reports only one failure.
 Invariant: the budget counts `ProgramOutcome.cost`, not time, so it is the same on every machine.
 """
 
-from __future__ import annotations
-
 import math
 
 import msgspec

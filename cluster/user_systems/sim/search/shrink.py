@@ -21,8 +21,6 @@ Invariants:
   promises to end in time, also stops the search by the clock.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import closing

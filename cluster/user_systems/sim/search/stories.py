@@ -1,7 +1,5 @@
 """Builds the stories of a sweep's failures, and finds the failures that one story covers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.failure_story.builder import build_failure_story, rank_check

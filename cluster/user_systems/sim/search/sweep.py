@@ -9,8 +9,6 @@ Invariants:
 - Shrinking and explaining end at most `limit_overtime_s` after the time for the search.
 """
 
-from __future__ import annotations
-
 import gc
 import math
 import os

@@ -1,7 +1,5 @@
 """`SweepRepros`: saves, shrinks and explains the failures of a sweep of a user's program."""
 
-from __future__ import annotations
-
 import gc
 import math
 import re

@@ -1,7 +1,5 @@
 """`ProgramTotals`: the running totals of a sweep of a user's program, with its failures grouped by kind."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 

@@ -6,8 +6,6 @@ cannot create it. In any doubt the run continues, and its end reports the expres
 
 # allow-file(prose): parses Python's errors
 
-from __future__ import annotations
-
 import ast
 import re
 import sys
@@ -55,7 +53,7 @@ class WatchTypos:
             return
         try:
             source = [node for path in self._paths for node in ast.walk(ast.parse(Path(path).read_bytes()))]
-        except (OSError, SyntaxError, ValueError, RecursionError):  # a wrapper, native code or a newer Python
+        except OSError, SyntaxError, ValueError, RecursionError:  # a wrapper, native code or a newer Python
             return
         if typos := [name for name, error in errors.items() if _is_permanent(error, source)]:
             states = {name: "never had a value" if name in typos else "has no value yet" for name in errors}

@@ -1,7 +1,5 @@
 """`SimulatedActions`: runs actions in virtual time. Like a probe, a command reaches the servers without faults."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Sequence

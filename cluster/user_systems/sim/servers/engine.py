@@ -1,7 +1,5 @@
 """`ServerEngine`: what the router does for servers in real time. It owns the network, the probes and the workload."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import itertools

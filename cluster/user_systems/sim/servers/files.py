@@ -1,7 +1,5 @@
 """Loads a server file for simulation, and reduces it to the *outline* that setups and repros store."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """`ServerFleet`: the life of each simulated server, from its dependencies and `init` to its faults and exits."""
 
-from __future__ import annotations
-
 import re
 import signal
 from collections import Counter

@@ -1,7 +1,5 @@
 """Follows the leader of simulated servers, by their role probes or else their state lines."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.types import SECOND, Micros, NodeId, Role

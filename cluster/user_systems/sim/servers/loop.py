@@ -3,8 +3,6 @@
 Invariant: callbacks run in the order of their times, and then in the order in which they were scheduled.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import itertools

@@ -11,8 +11,6 @@ goes on until it has seen several failovers, unless one is quick or never comes.
 The outcome's setup has the resulting length, operations and faults, so replays and shrinking do not adapt.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cluster.core.types import MS, SECOND, Micros

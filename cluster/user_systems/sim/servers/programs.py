@@ -1,7 +1,5 @@
 """`Programs`: starts the native programs of a run, and gives each its turns."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -1,7 +1,5 @@
 """`ServerRun`: one run of a server file."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import closing

@@ -4,8 +4,6 @@ Invariant: none of them depends on the run's real directory, the user's account 
 an unused variable can change when a Go program collects garbage, and so change the run.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from ipaddress import IPv4Address

@@ -1,7 +1,5 @@
 """`StatedRoles`: follows the leader of servers that have state lines, but no role probe."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.check.states.tracker import StateTracker

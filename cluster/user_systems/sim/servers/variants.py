@@ -3,8 +3,6 @@
 Invariant: a setup's parameter applies only if the server file lists its value, so a repro cannot add to a command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Chooses the one thing that a trainee should do better, and questions for the team's discussion."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import islice

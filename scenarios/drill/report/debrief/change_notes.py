@@ -4,8 +4,6 @@ An example is "needless; when tested alone: no effect". "needless" is the `Asses
 drill was scored. "no effect" is the `Rating` from a separate run with only that change (see `scenarios.drill.effects`).
 """
 
-from __future__ import annotations
-
 from scenarios.drill.effects import Effects
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.log import DrillLog

@@ -1,7 +1,5 @@
 """Describes the trainee's diagnosis and evidence after a drill, and what would have revealed the root cause."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.drill.engine.action_records import current_pins, last_action

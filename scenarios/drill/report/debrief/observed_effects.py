@@ -5,8 +5,6 @@ A typical result reads:
     10 orders charged twice (batch 3) → clean (batch 4)
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

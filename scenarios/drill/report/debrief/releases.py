@@ -1,7 +1,5 @@
 """Explains how each release was related to a finished drill's incident."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Describes the outcome of a server drill: its outages, the lost writes, and the state of the cluster at the end."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf
 

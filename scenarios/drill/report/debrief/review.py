@@ -1,7 +1,5 @@
 """Builds the `Review` that opens a debrief, from a saved drill of any kind or format."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import zip_longest
 

@@ -3,8 +3,6 @@
 The score is the sum of several parts, such as diagnosis and recovery, minus penalties, such as those for hints.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.text.phrases import format_count

@@ -3,8 +3,6 @@
 Invariant: a step says what followed, and never what caused it. A job or a timer may have acted at the same moment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import ceil
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Lists the events of a finished on-call drill in time order: alerts, actions, workload results and deployments."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from itertools import groupby, pairwise

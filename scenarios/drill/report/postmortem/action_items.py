@@ -11,8 +11,6 @@ The items come from two sources:
 The *minimal fix* is the smallest set of changes that was measured to end the incident (see `scenarios.drill.effects`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

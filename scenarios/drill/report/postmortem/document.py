@@ -3,8 +3,6 @@
 Each `*_section` function yields the Markdown blocks of one section. A section without blocks is omitted.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial

@@ -11,8 +11,6 @@ An incident ends in three steps. A change *mitigates* it, consecutive clean batc
 trainee *resolves* it with the `resolve` command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cluster.text.durations import format_minutes

@@ -1,7 +1,5 @@
 """Formats phrases and sentences for the post-mortem report of an on-call drill."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import groupby
 

@@ -4,8 +4,6 @@ The timeline lists faults, alerts, releases, the results of the batches, and the
 post-mortem calls the *responder*.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple

@@ -10,8 +10,6 @@
 Invariant: a change that may have contributed to the recovery is never assessed as needless.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.drill.engine.action_records import ActionOutcome, ActionRecord

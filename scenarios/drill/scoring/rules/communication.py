@@ -3,8 +3,6 @@
 Invariant: a statement is checked only against what the console had shown when the trainee made it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 Full points need the correct root cause, evidence that supports it, and the correct detail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from scenarios.drill.engine.action_records import (

@@ -4,8 +4,6 @@ A pin is relevant if it shows the incident's root cause or impact. The score is 
 pins that are relevant. For example, three relevant lines and one irrelevant line earn 75% of the evidence points.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from scenarios.drill.engine.action_records import current_pins

@@ -9,8 +9,6 @@ late batches cost this share of the points:
 Further points are lost if the service has not recovered when the drill ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import pairwise
 from statistics import fmean

@@ -1,7 +1,5 @@
 """Computes a drill's penalties under version 2 of the scoring rules: points subtracted for particular actions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The additions to version 3 of the scoring rules for a server drill, which rates outcomes and never commands."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.text.phrases import format_count

@@ -4,8 +4,6 @@ A *stopgap* is a change after which the impact is clearly lower, although the ba
 the impact and recovery points. Its *cost* is what it makes worse: side effects, or requests that are not served.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 from statistics import fmean

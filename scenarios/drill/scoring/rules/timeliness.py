@@ -10,8 +10,6 @@ Each time has a target (see `scoring.targets`). A late response loses some of it
 loses all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise
 

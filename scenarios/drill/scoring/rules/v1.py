@@ -8,8 +8,6 @@ page.
 Do not change these rules: saved drills must keep their scores.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.drill.engine.action_records import current_pins, last_diagnosis

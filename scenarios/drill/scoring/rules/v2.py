@@ -8,8 +8,6 @@ Invariant: the score depends only on the `DrillLog`. Once released, these rules 
 version.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

@@ -11,8 +11,6 @@ Invariant: the score depends only on the `DrillLog`. Once released, these rules 
 version.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from scenarios.drill.engine.log import DrillLog

@@ -5,8 +5,6 @@ incident is *reverted*. For example, a cause raises `min-replicas-to-write` from
 reverted, and 1 is a change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ It runs in the trainee's home directory, and imports only the standard library, 
 Invariant: only a link that INCLUDED names is followed, so a link of the trainee cannot lead it across the machine.
 """
 
-from __future__ import annotations
-
 import glob
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """The items of a listing, and the parser for a listing's output."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -12,8 +12,6 @@ While a statement is parsed, a numbered placeholder stands for each string and q
 inside one. Like `store_lister.py`, this imports only the standard library.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

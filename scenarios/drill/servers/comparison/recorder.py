@@ -4,8 +4,6 @@ Invariant: the trainee's change is never taken for the incident's. New commands 
 That run is dropped if an earlier command, such as a psql that is still open, may have changed something.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 import sys

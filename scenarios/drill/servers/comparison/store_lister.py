@@ -4,8 +4,6 @@ It speaks their protocols itself and imports only the standard library, so that 
 values apart. No request of it writes or needs a quorum, except for those of `etcd_users`.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import http.client

@@ -3,8 +3,6 @@
 Invariant: no text contains an item's hidden part, or the value of an item whose name suggests a secret.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Reads and validates a causes file. docs/guides/server-causes.md describes its keys."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -7,8 +7,6 @@ with the seed. It therefore repeats the cause and the menu without revealing the
 Invariant: the same files, seed, cause, family and level give the same drill.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import random

@@ -1,7 +1,5 @@
 """Combines a causes file that has `extends` with the shipped file that it names."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 A cause needs one to hold a lock or to repeat a command, because a process that a script starts ends with that script.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a cause can require of the server file and of the machine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterable

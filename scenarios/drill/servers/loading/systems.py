@@ -1,7 +1,5 @@
 """The systems for which faultline ships a server drill."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

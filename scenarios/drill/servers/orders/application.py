@@ -5,8 +5,6 @@ A *request* is what a customer sees. It consists of one *attempt*, or of several
 Invariant: no order is overwritten by another, so an acknowledged order that cannot be found was lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable, Sequence

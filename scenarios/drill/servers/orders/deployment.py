@@ -3,8 +3,6 @@
 A release builds on the one before it. A setting's value comes from `app set`, or else from the running release.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import inf

@@ -4,8 +4,6 @@ The *onset* lasts from the start of the injection until the page. An order that 
 incident lasts until the order is restored, or written off as lost for good.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`OrderTraffic`: the customers of faultline's own application, and the checks that know their orders."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable, Mapping

@@ -1,7 +1,5 @@
 """The connection pool of a server drill's application."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 

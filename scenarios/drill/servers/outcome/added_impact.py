@@ -9,8 +9,6 @@ can also be a *relapse*, as when a job takes its lock again. Only the timing sep
 run during a drill, because it may change the servers. A doubtful case counts as a relapse, which is free.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby, pairwise, takewhile

@@ -1,7 +1,5 @@
 """`FinalChecks`: finds out whether the cause is gone, and in what state the trainee has left the servers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """`FinalSteps`: tells the trainee which of the final checks is running, and for how much longer at most."""
 
-from __future__ import annotations
-
 from math import ceil, inf
 
 from scenarios.drill.engine.journal import Journal

@@ -3,8 +3,6 @@
 Invariant: the failover test reads into a ledger of its own, so that its losses never count as the trainee's.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shlex

@@ -3,8 +3,6 @@
 Invariant: only a cause with a `relevant` list can charge, and only for a release, an app setting or the primary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from cluster.lab.session.commander import LabCommander

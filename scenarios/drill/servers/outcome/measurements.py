@@ -1,7 +1,5 @@
 """Derives the results of a server drill from the application's requests and the logs."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

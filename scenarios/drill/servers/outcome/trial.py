@@ -3,8 +3,6 @@
 Invariant: the trial has its own ledger and requests, so that its failures never count as the trainee's impact.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

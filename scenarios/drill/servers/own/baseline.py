@@ -1,7 +1,5 @@
 """`Baseline`: how an application behaves without faults. Every threshold of its drill follows from it."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from itertools import pairwise

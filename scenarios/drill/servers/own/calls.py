@@ -3,8 +3,6 @@
 A caller that gives up leaves its record open, so a call also ends when it has waited for too long.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Invariant: nothing here affects a score. After a correct repair, a failed check 
 outage, which is not the trainee's doing.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from cluster.core.errors import EnvironmentFailed

@@ -6,8 +6,6 @@ into one of its slots. The result is plain text, so that the drill runs exactly 
 Invariant: the same server file, seed and set of steady routes and tables give the same causes, apart from delays.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -4,8 +4,6 @@ The drill's menu, hints and scoring are built around one cause, so that cause mu
 starts. A cause that does not page here is undone, and another is drawn. No trace of it reaches the drill's own servers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Sequence

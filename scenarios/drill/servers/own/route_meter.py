@@ -1,7 +1,5 @@
 """`RouteMeter`: compares the last few seconds of each route, and of the background work, with the baseline."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict, deque
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Checks that an application's server file suits a drill, and adds what the trainee needs. The file is not edited."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

@@ -6,8 +6,6 @@ counts as *missed*. For example, a driver with 2 requests per second hangs for 1
 tolerated, that makes about 16 missed requests.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Mapping, Sequence

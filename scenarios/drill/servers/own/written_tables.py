@@ -6,8 +6,6 @@ the application deletes rows too.
 
 # allow-file(prose): reads SQL, and the names of a listing's items
 
-from __future__ import annotations
-
 import re
 
 from cluster.telemetry.event_types.traffic import RequestRecord

@@ -1,7 +1,5 @@
 """The shell's `app` command, with which the responder and a cause's scripts operate the application."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.errors import UsageError

@@ -4,8 +4,6 @@ A statement at a client's prompt gets its own record if the client logs it at on
 it exits is added to the client's record, and marked as undated.
 """
 
-from __future__ import annotations
-
 import errno
 import re
 import signal

@@ -1,7 +1,5 @@
 """`CommandRunner`: runs the commands that come from the console or a script, and not from an interactive shell."""
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.server_file.passwords import mask_echoes

@@ -3,8 +3,6 @@
 They act in the caller's process and network. The drill only checks their arguments, and looks up the server or port.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -3,8 +3,6 @@
 A disk fault acts on a server's own processes. Without this, the faulty disk would look healthy to the trainee.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import select

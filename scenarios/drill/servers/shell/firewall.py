@@ -1,7 +1,5 @@
 """The shell's `firewall` command. Each of the lab's network faults is one *rule*, whose number is the fault's ID."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Final
 

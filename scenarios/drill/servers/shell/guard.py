@@ -7,8 +7,6 @@ Invariants:
 - Every process that the shell starts, even a daemon, is killed when the shell or the drill ends.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import shutil

@@ -3,8 +3,6 @@
 It runs for every `psql` or `redis-cli` too, so it imports nothing from faultline.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

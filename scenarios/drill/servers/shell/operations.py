@@ -1,7 +1,5 @@
 """The shell's own commands: those that control the servers in place of systemd, and the console's actions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from graphlib import TopologicalSorter

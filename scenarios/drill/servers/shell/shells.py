@@ -1,7 +1,5 @@
 """Starts the shells of a server drill, and serves their operations on a Unix socket in the lab's run directory."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """The shell's `volume` command, which acts on the disks of the servers that have `disk_faults` or `disk_size`."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -3,8 +3,6 @@
 They are in the lab's run directory, which only this user can enter, and which is removed however the lab ends.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

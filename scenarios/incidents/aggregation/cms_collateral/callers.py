@@ -17,8 +17,6 @@ Process args:
     lasts_ms: The time over which the requests are spread.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

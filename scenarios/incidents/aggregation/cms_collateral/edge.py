@@ -22,8 +22,6 @@ Settings:
     overflow_monitor: "on" enables the alarm.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.incidents.aggregation.cms_collateral.callers import PARTNER_IP_PREFIX

@@ -12,8 +12,6 @@ Coverage (required for a conclusive run): all clients sent their whole workload,
 partners finished, and each admitted request reached the origin server exactly once.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Any

@@ -6,8 +6,6 @@ This process writes one ledger record per batch of pipelined requests, before it
 which requests were admitted.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.kit.ledger import Ledger

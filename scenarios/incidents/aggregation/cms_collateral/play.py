@@ -5,8 +5,6 @@ Workload: 1,500 visitors, 80 partners, 10 abusers.
 The cases vary the sketch's collision rate.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -7,8 +7,6 @@ Invariants:
   it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

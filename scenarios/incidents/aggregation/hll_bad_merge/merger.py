@@ -20,8 +20,6 @@ Settings:
     seed: The shards' hash seed, or "redis" if they count directly in Redis. With "redis", `merge` is ignored.
 """
 
-from __future__ import annotations
-
 from scenarios.incidents.aggregation.hll_bad_merge.shard import KEY_TTL_MS, redis_key, trace_sketch
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process

@@ -11,8 +11,6 @@ Coverage (required for a conclusive run): each of the 10 shards counted at least
 of them.
 """
 
-from __future__ import annotations
-
 from scenarios.records import OracleResult, Records, RunParams, Violation
 
 SHARD_COUNT = 10

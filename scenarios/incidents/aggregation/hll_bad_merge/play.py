@@ -5,8 +5,6 @@ Workload: 60,000 users on ten shards.
 The cases vary the seed, precision and merge method.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

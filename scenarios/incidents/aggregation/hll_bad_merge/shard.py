@@ -19,8 +19,6 @@ Process args:
     look_ms: The interval between trace events that describe the sketch.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

@@ -12,8 +12,6 @@ Process args:
     lasts_ms: The time over which the requests are spread.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.kit.process import Process

@@ -8,8 +8,6 @@ a crash between them leaves a counter without a TTL.
 Source: Redis documentation, INCR, "Pattern: Rate limiter", which describes the leaked key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from scenarios.incidents.aggregation.rate_limit_bypass.shared_counters import SharedCounters

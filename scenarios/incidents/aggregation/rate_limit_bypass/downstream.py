@@ -6,8 +6,6 @@ This process writes one ledger record per request, before it responds. The oracl
 admitted.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

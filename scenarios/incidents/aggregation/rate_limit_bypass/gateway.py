@@ -24,8 +24,6 @@ Settings:
     fail_mode: "open" admits requests while Redis is unreachable; otherwise they are rejected.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

@@ -5,8 +5,6 @@ Invariants:
 - Unused quota expires with the window. Until then, no other gateway can use it.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.incidents.aggregation.rate_limit_bypass.shared_counters import SharedCounters

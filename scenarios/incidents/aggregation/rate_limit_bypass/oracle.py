@@ -15,8 +15,6 @@ A run is conclusive only if it meets these coverage conditions:
 - The ledger has each admitted request exactly once.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Any

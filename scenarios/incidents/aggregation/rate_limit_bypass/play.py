@@ -5,8 +5,6 @@ Workload: 4,995 requests from the abusive user mallory, and 400 from the legitim
 The cases vary the limiter.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -3,8 +3,6 @@
 Invariant: after a failure, calls to Redis are skipped for a while, so that requests do not each wait for the timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

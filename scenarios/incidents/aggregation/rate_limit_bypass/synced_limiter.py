@@ -4,8 +4,6 @@ Requests never wait for Redis. In exchange the limit can be exceeded, because a 
 have admitted since the last sync.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

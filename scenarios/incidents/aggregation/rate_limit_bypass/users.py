@@ -18,8 +18,6 @@ Process args:
     before_ms: With "at_the_edge", how long before the end of the window the first half is sent.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.kit.process import Process

@@ -7,8 +7,6 @@ Invariants:
 - A new bucket is empty. Otherwise a gateway restart would grant every user another full burst.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

@@ -13,8 +13,6 @@ Process args: `check_ms` (time per check), `queue` (maximum queue length), `look
 trace events).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from typing import Any

@@ -19,8 +19,6 @@ Settings:
         Redis server's ("redis"). With `store=local`, "redis" behaves like "node".
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

@@ -13,8 +13,6 @@ A run is conclusive only if mallory was idle for a minute, her bucket refilled, 
 once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from scenarios.records import Line, OracleResult, Records, RunParams, Violation, arrived_exactly_once

@@ -5,8 +5,6 @@ Workload: the user mallory is idle for a minute and then sends 6,000 requests at
 The cases vary the token bucket.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -4,8 +4,6 @@ A Lua script refills a bucket and takes tokens atomically. It computes the refil
 the Redis clock.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

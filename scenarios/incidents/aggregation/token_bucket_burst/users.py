@@ -12,8 +12,6 @@ Process args:
     sends_burst: False in a run without faults, in which mallory stops after her initial traffic.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.kit.process import Process

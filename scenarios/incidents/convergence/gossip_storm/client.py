@@ -17,8 +17,6 @@ Process args:
     tell_ms: The interval between trace events with the redirect rate.
 """
 
-from __future__ import annotations
-
 import asyncio
 from itertools import cycle
 
@@ -98,5 +96,5 @@ class Client:
         """Call a node. Return None if it is unreachable or times out."""
         try:
             return await self._rpc_clients[node].call(method, _TIMEOUT_MS, **args)
-        except (RequestNotSent, OutcomeUnknown):
+        except RequestNotSent, OutcomeUnknown:
             return None

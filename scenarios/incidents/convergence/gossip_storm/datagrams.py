@@ -3,8 +3,6 @@
 As on a real network, messages are lost when the receiver is down or cannot keep up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable, Iterable

@@ -10,8 +10,6 @@ The fanout is the number of peers that a node contacts per gossip round. With th
 fanout for a short time after its map changes, so it sends extra messages only while it has an update to spread.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -20,8 +20,6 @@ Settings:
     boost: With "on", the node raises its fanout to 6 for three seconds after its slot map changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from pathlib import Path

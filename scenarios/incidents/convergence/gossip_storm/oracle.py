@@ -12,8 +12,6 @@ Coverage (required for a conclusive run): every node was restarted, every range 
 all nodes were running after the last move.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import msgspec

@@ -5,8 +5,6 @@ Workload: requests for random slots.
 The cases vary the gossip payload, fanout and interval.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

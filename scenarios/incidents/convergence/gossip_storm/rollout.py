@@ -21,8 +21,6 @@ Process args:
     at_most_ms: The maximum time to wait for convergence after the last move.
 """
 
-from __future__ import annotations
-
 import asyncio
 from itertools import count
 

@@ -9,8 +9,6 @@ Invariants:
 - A client trusts any node: a MOVED redirect corrects one slot, and a fetched map replaces the whole cache.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

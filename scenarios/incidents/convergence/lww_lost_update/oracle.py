@@ -17,8 +17,6 @@ A run passes only if each dump also includes every replica, and was taken after 
 acknowledged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import msgspec

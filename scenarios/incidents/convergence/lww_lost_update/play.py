@@ -6,8 +6,6 @@ while America sets the phone number. Later, both set the email address (see `reg
 The cases vary the clocks, the use of conditional updates, and whether conflicts are resolved per profile or per field.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -12,8 +12,6 @@ so a second, Raft-based store keeps a register for each cell. A conditional upda
 that no other update has changed it, and then writes the cell.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.ringstore.cells import Cell

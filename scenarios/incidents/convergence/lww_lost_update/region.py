@@ -19,8 +19,6 @@ Process args:
     later_ms, first_look_ms, later_look_ms: Optional. The earliest times for round 2 and for reading the profiles back.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from functools import partial

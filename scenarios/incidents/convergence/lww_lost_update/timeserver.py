@@ -5,8 +5,6 @@ Runs as the process `timed`. The incident's fixed variant uses the server to cor
 The client assumes that the server read its clock halfway between the request and the response.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -12,8 +12,6 @@ then be transformed before it is applied. For example, if a pending operation in
 remote insert at position 10 must move to position 13. The broken variant skips this step.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.incidents.convergence.ot_divergence.operation import NO_OP, Operation, apply, compose, transform

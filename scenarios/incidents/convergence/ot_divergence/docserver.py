@@ -16,8 +16,6 @@ The server records each operation in its ledger before the editors can fetch the
 The document's initial text comes from `process.args["workload"]`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

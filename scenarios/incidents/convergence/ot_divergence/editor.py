@@ -30,8 +30,6 @@ Settings that apply only with `topology=server`:
     wait_ack: "on" shows a local edit only after the server has acknowledged it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from typing import Any

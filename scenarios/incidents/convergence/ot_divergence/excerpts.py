@@ -1,7 +1,5 @@
 """Describes how an editor applied a remote deletion, in excerpts short enough for the incident's picture. No I/O."""
 
-from __future__ import annotations
-
 from os.path import commonprefix
 from typing import Any
 

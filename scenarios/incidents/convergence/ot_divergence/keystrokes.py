@@ -8,8 +8,6 @@ Invariants:
 - Words are inserted at the caret, which moves with the surrounding text.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec

@@ -12,8 +12,6 @@ Invariants:
 Source: Ellis and Gibbs, "Concurrency control in groupware systems" (1989). The parts follow Google Wave.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable
 

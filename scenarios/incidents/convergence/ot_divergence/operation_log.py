@@ -11,8 +11,6 @@ Source: Nichols, Curtis, Dixon and Lamping, "High-latency, low-bandwidth windowi
 (UIST 1995).
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.incidents.convergence.ot_divergence.operation import Operation, apply, transform

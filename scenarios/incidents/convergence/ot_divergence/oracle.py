@@ -11,8 +11,6 @@ Coverage (required for a conclusive run): latency was injected before the first 
 and remote edits arrived while local edits were pending.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 

@@ -6,8 +6,6 @@ This module does the networking, and `peers.Peer` transforms and applies the edi
 An editor starts polling only after its first local edit, so the first edits of all editors are concurrent.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

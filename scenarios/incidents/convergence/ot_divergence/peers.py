@@ -16,8 +16,6 @@ control and undo in group editors" (CSCW 1996), for the path through intermediat
 Quintero, arXiv 1302.3292, for the TP2 result.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.incidents.convergence.ot_divergence.operation import Operation, apply, transform

@@ -7,8 +7,6 @@ The cases vary, for example, how edits are transformed, and whether the editors 
 peer-to-peer.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

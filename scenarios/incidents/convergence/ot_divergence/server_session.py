@@ -9,8 +9,6 @@ so the text diverges from the server's. If the setting is then turned on, the se
 retypes the edits that were never sent.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable

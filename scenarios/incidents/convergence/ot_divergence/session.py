@@ -1,7 +1,5 @@
 """The interface between an editor and its collaborators, implemented by `ServerSession` and `PeerSession`."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Protocol

@@ -14,8 +14,6 @@ Types" (2011), for the PN-counter; Balegas et al., "Extending Eventually Consist
 Numeric Invariants" (2015), for the bounded counter.
 """
 
-from __future__ import annotations
-
 from typing import Self
 
 import msgspec

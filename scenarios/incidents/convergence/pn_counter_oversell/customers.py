@@ -14,8 +14,6 @@ Process args:
     stay_ms: How long to keep reading the pages after the last order.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 

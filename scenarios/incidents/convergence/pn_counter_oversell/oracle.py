@@ -18,8 +18,6 @@ A passing run must also meet these conditions:
 - If a fix is enabled and the orders exceed the stock, at least one order is rejected.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ Workload: customers place orders at both shops, which share a stock of 20 units.
 The cases vary how the stock is counted, and how it is divided into a quota for each shop.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -5,8 +5,6 @@ Invariants:
 - Without a quorum, a shop can neither sell nor read the stock.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.backends.etcd.interface import Compare, Kv, Put

@@ -5,8 +5,6 @@ Invariants:
 - A shop that cannot reach Redis sells nothing. The count is not replicated and is lost with the server.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

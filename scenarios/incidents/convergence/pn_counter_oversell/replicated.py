@@ -21,8 +21,6 @@ Settings for a bounded counter:
     reclaim: With "when_silent", a shop takes over its peer's rights if a request for rights gets no response.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Generic, TypeVar
 
@@ -65,7 +63,7 @@ class Replica(Generic[CounterT]):
             try:
                 await self._sync_once()
                 self.sync_count += 1
-            except (OutcomeUnknown, RequestNotSent):
+            except OutcomeUnknown, RequestNotSent:
                 # The next sync retries, although this one may have been delivered. Merging a whole counter twice is
                 # harmless, but adding the same sales twice (`tells=news`) is not.
                 self._process.trace("sync.failed", peer=self._process.args["peer"])
@@ -167,7 +165,7 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
         """Request more rights from the peer."""
         try:
             self._merge_state((await self._call_peer("lend", to=self.name)).body["state"])
-        except (OutcomeUnknown, RequestNotSent):  # if the transfer did happen, the next sync delivers it
+        except OutcomeUnknown, RequestNotSent:  # if the transfer did happen, the next sync delivers it
             if self._process.setting("reclaim") == "when_silent":
                 self._take_over_rights(self._process.args["peer"])
 

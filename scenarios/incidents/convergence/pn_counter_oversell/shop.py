@@ -16,8 +16,6 @@ Settings:
         in `replicated.py` apply. With "cp" (the Raft store) or "redis", both shops share one central count.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Protocol
 

@@ -6,8 +6,6 @@ Invariants:
 - Confirming an order is idempotent.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from scenarios.kit.database import open_db, transaction

@@ -7,8 +7,6 @@ The warehouse's ledger file records each order as "packed" with its unit, or as 
 Process args: `units` (the initial stock).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.kit.ledger import Ledger

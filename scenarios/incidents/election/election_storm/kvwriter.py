@@ -15,8 +15,6 @@ Process args:
     timeout_ms: The timeout per operation.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

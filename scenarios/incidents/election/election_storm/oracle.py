@@ -12,8 +12,6 @@ Coverage (required for a conclusive run): the flap lasted its full duration, the
 kept sending requests, enough messages were delayed, and the linearizability check reached a result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise
 

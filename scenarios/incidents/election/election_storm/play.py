@@ -5,8 +5,6 @@ Workload: three writers at a steady pace.
 The cases vary the Raft timeouts and link latency.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

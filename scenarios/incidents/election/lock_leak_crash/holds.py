@@ -9,8 +9,6 @@ The caller chooses how safe each operation is:
 A worker can also keep a lease, a separate key with a TTL that shows that its process is running (see `reaper.py`).
 """
 
-from __future__ import annotations
-
 from scenarios.kit.redis_keys import EXTEND, RELEASE, OwnedRedisKeys
 
 HOLD_PREFIX = "hold:"

@@ -11,8 +11,6 @@ the worker reports the end of the hold first, and the inventory makes each recor
 Process args: `skus` (the number of products), `units` (the units per product).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.kit.ledger import Ledger

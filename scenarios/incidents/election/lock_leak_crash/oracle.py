@@ -14,8 +14,6 @@ Coverage (required for a conclusive run): w1 exited with exactly five holds, one
 TTL, and w1's product was requested repeatedly afterwards.
 """
 
-from __future__ import annotations
-
 from cluster.check.once import repeats
 from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 

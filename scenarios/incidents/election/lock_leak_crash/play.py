@@ -7,8 +7,6 @@ ticks of 100 ms, multiplied by the run's time scale.
 The cases vary the TTL, heartbeat and crash cleanup.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -7,8 +7,6 @@ Invariants:
 - A worker acquires its lease before it takes any hold.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.incidents.election.lock_leak_crash.holds import Holds

@@ -22,8 +22,6 @@ Settings:
         ("reaper"), or nothing ("off").
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

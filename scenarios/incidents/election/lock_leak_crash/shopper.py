@@ -10,8 +10,6 @@ Process args:
     tick_ms: The length of a tick.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

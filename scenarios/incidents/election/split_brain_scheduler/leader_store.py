@@ -4,8 +4,6 @@ Every method raises `FaultlineError` if the store does not respond. The operatio
 have taken effect.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from scenarios.backends.etcd.interface import Kv

@@ -12,8 +12,6 @@ durably to its ledger before it acknowledges or lists it.
 Settings: `fencing`, read on every request.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable
 from typing import Any

@@ -8,8 +8,6 @@ Coverage (required for a conclusive run): the network was partitioned, and s1 wa
 Depending on the settings, `judge` also requires signs of the failure itself, such as two leaders being active at once.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.check.once import repeats

@@ -8,8 +8,6 @@ The cases show that neither a consensus lock nor fencing is sufficient alone, an
 was already sent.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

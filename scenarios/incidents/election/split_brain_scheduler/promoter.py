@@ -19,8 +19,6 @@ Settings:
     detector: The failure detector: a constant timeout ("fixed") or phi accrual ("phi").
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 from urllib.parse import urlsplit
@@ -98,7 +96,7 @@ class FailoverMonitor:
         try:
             async with asyncio.timeout(self._probe_s):
                 return await self._old_primary.is_primary()
-        except (RedisError, OSError, TimeoutError):
+        except RedisError, OSError, TimeoutError:
             return None
 
     async def _promote_replica(self) -> None:

@@ -10,8 +10,6 @@ and acquiring or extending the lock fails if the wait times out. The write still
 a failed `acquire` deletes its key again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, TypeVar, cast
@@ -116,7 +114,7 @@ class RedisLeaderStore:
                     if not await server.is_primary():
                         continue
                     result = await request(server)
-            except (RedisError, OSError, TimeoutError):
+            except RedisError, OSError, TimeoutError:
                 continue
             self._servers.sort(key=lambda other: other is not server)
             return result

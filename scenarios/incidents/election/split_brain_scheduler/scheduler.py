@@ -22,8 +22,6 @@ Settings:
         batches from the mailer instead of from the job log.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from typing import Any

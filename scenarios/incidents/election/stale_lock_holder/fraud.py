@@ -7,8 +7,6 @@ This process is the same in the incident's broken and fixed variants.
 Process args: `check_ms` (the duration of a check).
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -6,8 +6,6 @@ Invariants:
 - `extend` and `release` compare the owner atomically, so they never affect another owner's lock.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from cluster.core.errors import UsageError

@@ -5,8 +5,6 @@ Worker w1 locks every order and is then paused. Worker w2 acquires the expired l
 A run is conclusive only if every order's lock passed from w1 to w2, and w1 sent its charges after its pause.
 """
 
-from __future__ import annotations
-
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 

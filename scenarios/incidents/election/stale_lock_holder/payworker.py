@@ -16,8 +16,6 @@ Process args:
     check_before_write: "on" checks the lock again just before charging.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import AsyncIterator

@@ -6,8 +6,6 @@ The cases show that only fencing tokens prevent duplicate charges. A longer TTL,
 of the lock does not.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

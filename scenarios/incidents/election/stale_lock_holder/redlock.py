@@ -9,8 +9,6 @@ Invariants:
 Source: "Distributed Locks with Redis", the algorithm for N servers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Iterable
@@ -88,7 +86,7 @@ class Redlock:
             try:
                 async with asyncio.timeout(timeout_s):
                     return await call(server)
-            except (RedisError, OSError, TimeoutError):
+            except RedisError, OSError, TimeoutError:
                 return None
 
         return await asyncio.gather(*map(call_one, self._servers))

@@ -14,8 +14,6 @@ The run is conclusive only if all of these hold:
 - A node was removed during its pause, if the settings call for that (`_expects_removal`).
 """
 
-from __future__ import annotations
-
 from scenarios.records import Line, OracleResult, Records, RunParams, Violation, first_dump_ns
 
 WRITERS = ("w1", "w2")

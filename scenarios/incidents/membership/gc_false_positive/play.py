@@ -5,8 +5,6 @@ Workload: 2,700 keys, each written once.
 The cases vary the failure detector, and what the store does with a suspected node.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

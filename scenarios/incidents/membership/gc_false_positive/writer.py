@@ -18,8 +18,6 @@ Process args:
     patience_ms: The write timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.core.ringstore.consistency import ONE

@@ -13,8 +13,6 @@ A run without violations passes only if all of these hold, and is inconclusive o
 - If the alarm is enabled, it was raised soon after the partition healed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunParams, Violation, first_dump_ns

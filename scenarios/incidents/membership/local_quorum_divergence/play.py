@@ -5,8 +5,6 @@ Workload: 200 keys, half written in both datacenters.
 The cases vary hinted handoff, repair and quorums.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -16,8 +16,6 @@ Process args:
     timeout_ms: The request timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 from itertools import cycle
 

@@ -13,8 +13,6 @@ Coverage (required for a conclusive run): all nodes stopped, most restarted toge
 much later.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from scenarios.records import Line, OracleResult, Records, RunParams, Violation

@@ -5,8 +5,6 @@ The workload writes 500 rows. One key in each range of the hash ring is read to 
 The cases vary how a starting node finds its peers, and the order in which the nodes start.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

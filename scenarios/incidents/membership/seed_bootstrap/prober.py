@@ -15,8 +15,6 @@ Process args:
     at_least_ms, at_most_ms: The minimum and maximum duration of probing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

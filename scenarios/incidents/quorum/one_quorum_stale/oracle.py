@@ -9,8 +9,6 @@ Coverage (required for a conclusive run): carts were written while the coordinat
 the coordinator was paused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunParams, Violation

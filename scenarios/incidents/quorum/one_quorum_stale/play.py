@@ -5,8 +5,6 @@ Workload: 90 carts, each written twice and read once.
 The cases vary the write and read consistency levels, hinted handoff and repair.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -15,8 +15,6 @@ Process args:
     timeout_ms, patience_ms: The timeout per attempt and the total time allowed per read.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

@@ -14,8 +14,6 @@ Process args:
     timeout_ms, patience_ms: The timeout per attempt and the time allowed for the second round.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.core.ringstore.consistency import ALL

@@ -9,8 +9,6 @@ Process args:
     lead_ms: Optional. How long before the second write to report the event that triggers the partition.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.core.errors import OutcomeUnknown
@@ -33,7 +31,7 @@ async def main(process: Process) -> None:
         while True:
             try:
                 revision = await kv.put(process.key_prefix + KEY, str(version))
-            except (Refused, OutcomeUnknown):
+            except Refused, OutcomeUnknown:
                 await asyncio.sleep(_RETRY_S)
             else:
                 history.ok(index, "put", {"version": version, "revision": revision})

@@ -27,8 +27,6 @@ Settings:
         - "others": Only kv1 to kv4. Services in rack 5 start with kv1.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

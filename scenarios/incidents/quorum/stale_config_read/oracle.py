@@ -13,8 +13,6 @@ Coverage (required for a conclusive run):
 To pass, every service must also have started.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from scenarios.records import MANUAL_TRIGGER, Line, OracleResult, Records, RunParams, Violation

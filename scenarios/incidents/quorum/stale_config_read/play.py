@@ -5,8 +5,6 @@ The workload is 50 services that read the configuration, 20 of which are in the 
 The cases vary how services read.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -23,8 +23,6 @@ Settings:
         "all_positives".
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -16,8 +16,6 @@ The run is conclusive only if the filter was preloaded with the old pages, every
 every skipped page was a false positive.
 """
 
-from __future__ import annotations
-
 from cluster.check.once import exactly_once
 from scenarios.records import Line, OracleResult, Records, RunParams, Violation
 

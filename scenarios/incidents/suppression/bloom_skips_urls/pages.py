@@ -3,8 +3,6 @@
 URLs do not depend on the run's seed, so the Bloom filter's collisions and the run's metrics are reproducible.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 PRELOADED_PAGES = 5_800  # pages that were crawled before the run

@@ -5,8 +5,6 @@ Workload: 2,000 new pages after 5,800 crawled ones.
 The cases vary the filter's size, and which filter matches are confirmed by an exact lookup.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

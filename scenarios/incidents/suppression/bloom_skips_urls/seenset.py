@@ -6,8 +6,6 @@ This process is the same with and without the incident's fix. Its `claim` RPC ch
 is new to only one crawler.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.incidents.suppression.bloom_skips_urls import pages

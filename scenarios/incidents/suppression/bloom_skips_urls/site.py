@@ -8,8 +8,6 @@ This process is the same in the incident's broken and fixed variants. It writes 
 Process args: `pages` (the new pages, each with `url` and `high_value`).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.incidents.suppression.bloom_skips_urls import pages

@@ -18,8 +18,6 @@ Settings:
     fpr_monitor: "on" enables the alarm on the false positive rate.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.incidents.suppression.bloom_skips_urls import pages

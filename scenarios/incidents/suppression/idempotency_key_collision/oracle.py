@@ -9,8 +9,6 @@ Coverage (required for a conclusive run): six responses were dropped and their p
 key of the broken variant (`key=user+batch`), 25 payments must also have reused another payment's key.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

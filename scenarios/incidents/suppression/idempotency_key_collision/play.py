@@ -5,8 +5,6 @@ Workload: 20 users with two or three payments each.
 The cases vary the idempotency key.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -10,8 +10,6 @@ Coverage (required for a conclusive run): the relay crashed with a full batch be
 consumer crashed between applying and acknowledging, and the expected duplicates were delivered.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from cluster.check.once import exactly_once, repeats

@@ -5,8 +5,6 @@ Runs as the process `orders`. The incident's fix does not change this service.
 Placing an order is idempotent. The service records which event belongs to which order in its ledger.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.incidents.suppression.outbox_double_publish.outbox import Outbox

@@ -10,8 +10,6 @@ Invariants:
 - Published rows are never deleted, so they can later be compared with what was published.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -8,8 +8,6 @@ The cases vary:
 - whether the relay marks an event as published before or after it sends the event.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

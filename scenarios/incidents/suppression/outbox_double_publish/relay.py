@@ -15,8 +15,6 @@ Process args:
     batch, poll_ms: The batch size and the delay between batches.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.incidents.suppression.outbox_double_publish.orders import DATABASE_FILE

@@ -5,8 +5,6 @@ Runs as the process `shop`. This process is the same with and without the fix.
 Process args: `orders` (each with an `id` and the order's payload fields).
 """
 
-from __future__ import annotations
-
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import RpcClient
 

@@ -19,8 +19,6 @@ Process args:
     dedup_by: What identifies a duplicate: the "event_id", or a hash of the order's "payload".
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from pathlib import Path

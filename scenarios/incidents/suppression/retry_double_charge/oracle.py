@@ -11,8 +11,6 @@ The oracle compares payd's ledger with the responses that the client received. T
 The run is conclusive only if its faults had the intended effect (`_check_coverage`).
 """
 
-from __future__ import annotations
-
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import IntentOutcomes, Line, OracleResult, Records, RunParams, Violation, classify_intents
 

@@ -5,8 +5,6 @@ Workload: 40 payments.
 The cases remove one part of the idempotency fix at a time.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

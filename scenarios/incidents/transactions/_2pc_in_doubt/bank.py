@@ -20,8 +20,6 @@ Process args:
     heuristic, heuristic_ms: If `heuristic` is "abort", the bank aborts a transfer after `heuristic_ms` in doubt.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -9,8 +9,6 @@ Invariants:
 - Each log entry commits in the same transaction as its change, so the log has exactly one entry per change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Literal
 

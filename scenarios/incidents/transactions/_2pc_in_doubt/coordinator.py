@@ -19,8 +19,6 @@ Process args:
     lease_ms, sweep_ms: The duration of the leader's lease and the interval between sweeps.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -7,8 +7,6 @@ Invariants:
   only to the coordinator that wrote it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path
@@ -68,6 +66,6 @@ class ReplicatedDecisionLog:
                 entry = await self._kv.get(key)
                 assert entry is not None
                 return "commit" if entry.value == "commit" else "abort"
-            except (Refused, OutcomeUnknown):
+            except Refused, OutcomeUnknown:
                 # Retrying is safe: if the earlier write succeeded, the retry reads it back.
                 await asyncio.sleep(_RETRY_S)

@@ -10,8 +10,6 @@ Invariants:
 Source: the lease lock in the Kubernetes client library.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from collections.abc import Callable
@@ -77,7 +75,7 @@ class LeaseLeadership:
                 await self._write_lease(revision, start_ns)
             elif not is_own_lease:
                 self._renewed_ns = None
-        except (Refused, OutcomeUnknown):
+        except Refused, OutcomeUnknown:
             return  # leadership lapses on its own if renewals keep failing
 
     async def _write_lease(self, expected_revision: int, attempt_start_ns: int) -> None:

@@ -17,8 +17,6 @@ applies to transfers opened after `cutoff_ns`, which is the end of the run minus
 The run is conclusive only if it exercised the failure. Above all, enough transfers must have been open at the crash.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 

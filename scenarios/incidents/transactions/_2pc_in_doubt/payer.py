@@ -14,8 +14,6 @@ Process args:
     patience_ms: How long to keep looking for a leader.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

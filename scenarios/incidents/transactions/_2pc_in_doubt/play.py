@@ -5,8 +5,6 @@ Workload: transfers at two banks.
 The cases vary the coordinator, its log and the crash point.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from typing import Any

@@ -10,8 +10,6 @@ Invariants:
 Source: Garcia-Molina and Salem, "Sagas" (1987).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from pathlib import Path
@@ -80,7 +78,7 @@ class ReplicatedSagaLog:
         while True:
             try:
                 await self._kv.put(self._prefix + txn, msgspec.json.encode(parts).decode())
-            except (Refused, OutcomeUnknown):
+            except Refused, OutcomeUnknown:
                 await asyncio.sleep(_RETRY_S)  # the write is idempotent
             else:
                 return
@@ -89,7 +87,7 @@ class ReplicatedSagaLog:
         while True:
             try:
                 await self._kv.delete(self._prefix + txn)
-            except (Refused, OutcomeUnknown):
+            except Refused, OutcomeUnknown:
                 await asyncio.sleep(_RETRY_S)
             else:
                 return

@@ -11,8 +11,6 @@ Invariants:
 Source: Gray and Lamport, "Consensus on Transaction Commit" (2006), §2, for the protocol and where it blocks.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any
@@ -63,7 +61,7 @@ class TwoPhaseCommit:
         """Request a bank's vote. A missing response counts as no, although the bank may have prepared."""
         try:
             return (await self._banks[bank].call("prepare", txn=txn, **part)).status == OK
-        except (RequestNotSent, OutcomeUnknown):
+        except RequestNotSent, OutcomeUnknown:
             return False
 
     async def _send_decision(self, txn: str, decision: Outcome) -> None:

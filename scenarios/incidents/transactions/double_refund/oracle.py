@@ -10,8 +10,6 @@ Coverage (required for a conclusive run): the service crashed three times after 
 responding.
 """
 
-from __future__ import annotations
-
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import IntentOutcomes, Line, OracleResult, Records, RunParams, Violation, classify_intents
 

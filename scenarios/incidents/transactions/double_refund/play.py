@@ -5,8 +5,6 @@ Workload: 20 cancelled orders with two refunds each.
 The cases vary the retries, the idempotency key, and where the service stores the result for each key.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -10,8 +10,6 @@ Process args: `bookings` (each with `id` and `cents`), `every_ms` (the interval 
 interval between status polls).
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.incidents.transactions.saga_no_compensation.messaging import BOOKING_REQUESTED_TOPIC, open_booking_bus

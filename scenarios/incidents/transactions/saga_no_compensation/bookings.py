@@ -7,8 +7,6 @@ Invariants:
 - A place stays assigned until it is cancelled. A new booking gets the lowest free number.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from scenarios.kit import ledger_outbox

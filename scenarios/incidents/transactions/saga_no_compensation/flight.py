@@ -7,8 +7,6 @@ booked flight (choreography). In the fixed variant, a saga orchestrator calls th
 idempotent. The airline never runs out of seats.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.incidents.transactions.saga_no_compensation import messaging

@@ -8,8 +8,6 @@ Fixed variant: a saga orchestrator calls this process, and repeating a call has 
 Process args: `rooms` (the capacity).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.incidents.transactions.saga_no_compensation import messaging

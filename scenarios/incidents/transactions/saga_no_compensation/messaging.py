@@ -9,8 +9,6 @@ Settings:
     idempotent_steps: With "on", the services ignore a repeated saga step.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from typing import Any

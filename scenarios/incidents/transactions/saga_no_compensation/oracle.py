@@ -23,8 +23,6 @@ Coverage (a run is conclusive only if it exercised the failure by meeting these 
 To pass, the hotel must also have responded to every booking.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field

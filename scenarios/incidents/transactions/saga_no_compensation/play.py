@@ -5,8 +5,6 @@ Workload: 30 bookings for 18 rooms.
 The cases vary how compensations (the flight refunds) are delivered and retried.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -11,8 +11,6 @@ Invariants:
 Source: Garcia-Molina and Salem, "Sagas" (1987): backward recovery.
 """
 
-from __future__ import annotations
-
 from typing import Any, Literal
 
 import msgspec

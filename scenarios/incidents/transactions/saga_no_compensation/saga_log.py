@@ -8,8 +8,6 @@ Invariants:
 - A write with an unknown outcome is retried or read back before the saga continues.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

@@ -14,8 +14,6 @@ Settings:
 Process args: `patience_ms` (the timeout per compensation attempt), `retry_ms` (the delay between attempts).
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 
@@ -120,7 +118,7 @@ class Orchestrator:
             self._process.trace("saga.compensating", booking=saga.id, tries=tries)
             try:
                 await self._services[service].call(method, within_ms=self._process.args["patience_ms"], **saga.args)
-            except (RequestNotSent, OutcomeUnknown):
+            except RequestNotSent, OutcomeUnknown:
                 if self._process.setting("retry_until_confirmed") == "off":
                     return False
                 await asyncio.sleep(self._process.args["retry_ms"] / 1_000)

@@ -9,8 +9,6 @@ this process until the compensation is confirmed.
 This process is stateless. Retries are safe because the refund and the cancellation are both idempotent.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from scenarios.incidents.transactions.saga_no_compensation import messaging

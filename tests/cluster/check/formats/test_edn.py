@@ -1,7 +1,5 @@
 """The EDN parser accepts valid input, rejects invalid input, and raises only `EdnError`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

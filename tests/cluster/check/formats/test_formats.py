@@ -1,7 +1,5 @@
 """Each history format is detected and parsed, and malformed input is rejected with its line and reason."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import strategies as st
 

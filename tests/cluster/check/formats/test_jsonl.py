@@ -1,7 +1,5 @@
 """The JSONL fast paths give the same results and errors as the general parser."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Generator
 

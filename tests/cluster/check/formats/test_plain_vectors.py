@@ -1,7 +1,5 @@
 """The EDN parser's fast path for plain vectors agrees with its tokenizer."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Skipped input is counted, and input that resembles an operation but does not parse is rejected."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.formats import detect_format, read

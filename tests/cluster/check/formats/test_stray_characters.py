@@ -1,7 +1,5 @@
 """A stray character never hides a violation: the history parses as before, or is rejected."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.formats import read

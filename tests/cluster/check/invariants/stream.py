@@ -1,7 +1,5 @@
 """Telemetry of a correct cluster: two terms, a crash, and a deposed leader whose entries are overwritten."""
 
-from __future__ import annotations
-
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.reasons import RoleReason
 from cluster.telemetry.events import (

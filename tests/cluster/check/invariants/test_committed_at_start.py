@@ -1,7 +1,5 @@
 """A lab that starts from existing disks reports committed entries that a majority has lost."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

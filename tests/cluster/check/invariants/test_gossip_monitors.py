@@ -1,7 +1,5 @@
 """Each gossip and failure detector monitor catches a planted violation, and accepts the valid cases next to it."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

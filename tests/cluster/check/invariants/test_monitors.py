@@ -1,7 +1,5 @@
 """Each injected violation trips its own monitor, and a correct stream trips none."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.invariants import MONITORS, Monitors

@@ -1,7 +1,5 @@
 """The fast test for distinct values agrees with the brute-force checker."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Leaving operations out of a linearizable history must not create a violation."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """With an unstated initial value, the checker agrees with a brute-force search over all values and orders."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Limits of the online checker: lost reads, hard keys, too many keys, retired keys, memory and cost."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """A history that spells one key or value in two ways is rejected instead of checked."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.formats import read

@@ -1,7 +1,5 @@
 """Refused compare-and-set operations that no linearization explains."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """A witness is small, proves the violation by itself, and lists the values that each read could have seen."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

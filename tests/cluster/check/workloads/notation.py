@@ -1,7 +1,5 @@
 """Builds small workload histories for tests."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from random import Random

@@ -1,7 +1,5 @@
 """The names of the consistency models, and the anomalies that each one prohibits."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.workloads.consistency import MODELS, parse_consistency

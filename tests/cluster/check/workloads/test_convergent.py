@@ -1,7 +1,5 @@
 """The echo, unique-ids, set and counter checkers: planted anomalies, and agreement with brute-force references."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import product
 from random import Random

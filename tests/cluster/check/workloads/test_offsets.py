@@ -1,7 +1,5 @@
 """The checker of Kafka-style logs: planted anomalies, and agreement with a brute-force reference."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import permutations
 from random import Random

@@ -1,7 +1,5 @@
 """Planted transaction anomalies, and the models that prohibit them."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.formats.entry import Malformed

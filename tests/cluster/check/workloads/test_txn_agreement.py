@@ -1,7 +1,5 @@
 """The transaction checkers agree with a brute-force reference on small generated histories."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import pairwise
 from random import Random

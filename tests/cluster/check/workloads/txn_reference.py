@@ -4,8 +4,6 @@ The reference builds no graph. It tries every outcome of the indefinite transact
 the transactions, and compares the reads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations, count, permutations
 from random import Random

@@ -1,7 +1,5 @@
 """Verbs specific to incident runs: parsing, one-line errors and consequences."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands import parse

@@ -1,7 +1,5 @@
 """Convictions and recoveries in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Forms of φ: known values, order, extremes, and thresholds in whole numbers."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

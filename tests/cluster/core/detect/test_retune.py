@@ -1,7 +1,5 @@
 """Changing the detector's policy at runtime, and inspecting its state."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

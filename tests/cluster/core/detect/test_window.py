@@ -1,7 +1,5 @@
 """The arrival window against textbook statistics."""
 
-from __future__ import annotations
-
 from statistics import fmean, pstdev
 
 import pytest

@@ -1,7 +1,5 @@
 """The exchange, message by message: digests, deltas, evidence, generations, bounds."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

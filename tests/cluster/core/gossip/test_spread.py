@@ -1,7 +1,5 @@
 """Rumour propagation: expected rounds, message loss, partitions, seeds and unreachable nodes."""
 
-from __future__ import annotations
-
 from math import log
 from statistics import median
 

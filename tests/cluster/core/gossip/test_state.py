@@ -1,7 +1,5 @@
 """One node's gossip state: version order, tombstones, their purging, and resets."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

@@ -1,7 +1,5 @@
 """Gossip variants: random entries, push-only gossip, no heartbeats, and restoring saved state."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Gossip machines on a seeded virtual network with message loss, duplication, delay and partitions."""
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections.abc import Iterable

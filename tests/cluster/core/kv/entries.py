@@ -1,7 +1,5 @@
 """Helpers for store tests: apply commands, and generate a seeded random mix of all command types."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The same entries produce a byte-identical store in every process and under every hash seed."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Store serialization: exact round trips, and rejection of invalid images."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

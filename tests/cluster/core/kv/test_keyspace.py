@@ -1,7 +1,5 @@
 """Keyspace limits: pagination, compaction and the quota."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.kv import keyspace

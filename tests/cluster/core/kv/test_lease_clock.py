@@ -1,7 +1,5 @@
 """The leader's lease clock: monotonic across leaders, and proposing timestamps only when an expiry is due."""
 
-from __future__ import annotations
-
 from cluster.core.kv.lease_clock import PROPOSAL_RETRY_US, LeaseClock
 from cluster.core.kv.ops import Grant, Stamped, decode_command
 from cluster.core.types import SECOND, Micros

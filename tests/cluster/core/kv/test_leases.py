@@ -1,7 +1,5 @@
 """Leases expire by log time only, never early, and in a fixed order."""
 
-from __future__ import annotations
-
 from cluster.core.kv.leases import LEASES_MAX, Leases
 from cluster.core.kv.ops import (
     NO_LEASE,

@@ -1,7 +1,5 @@
 """Client retries: safe with a session, and detected as duplicate writes without one."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Sessions: a retried write is applied once, and an outcome that cannot be determined is reported as unknown."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.kv import sessions

@@ -1,7 +1,5 @@
 """Key ranges, checked against the definitions of prefix and ordering."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """The state machine: what each write does, and that every replica does the same."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

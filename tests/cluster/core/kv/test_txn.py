@@ -1,7 +1,5 @@
 """Transactions: all or nothing, under one revision."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.kv.ops import (

@@ -1,7 +1,5 @@
 """Validation of key-value operations."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.kv.ops import (

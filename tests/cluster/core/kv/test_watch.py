@@ -1,7 +1,5 @@
 """Watches: ordered exactly-once delivery, and cancellation of slow watchers."""
 
-from __future__ import annotations
-
 import random
 
 from cluster.core.kv import span

@@ -3,8 +3,6 @@
 A seed determines the whole schedule. A violation is reported with its seed, so that it can be reproduced.
 """
 
-from __future__ import annotations
-
 import random
 
 import msgspec

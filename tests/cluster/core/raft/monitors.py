@@ -3,8 +3,6 @@
 A checker trusts only messages, disks and applied entries, never a node's own account of its state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import combinations
 

@@ -1,7 +1,5 @@
 """The log against a plain list of terms."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

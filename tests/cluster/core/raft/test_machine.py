@@ -1,7 +1,5 @@
 """Raft behaviour that transcripts cannot express: non-members, invariant violations, deadlines and shared messages."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Membership changes between arbitrary configurations, in steps whose quorums overlap."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from hypothesis import given, settings

@@ -1,7 +1,5 @@
 """A leader's progress tracking from follower responses, including late ones."""
 
-from __future__ import annotations
-
 from cluster.core.raft.progress import PROBE, REPLICATE, Progress
 
 

@@ -1,7 +1,5 @@
 """Quorum arithmetic against a brute-force search over all subsets of voters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import combinations
 

@@ -1,7 +1,5 @@
 """ReadIndex rounds and their confirmation."""
 
-from __future__ import annotations
-
 from cluster.core.raft.read_index import ReadIndexQueue
 from cluster.core.raft.ready import ReadReady, ReadRejected
 

@@ -1,7 +1,5 @@
 """Random schedules: a correct policy keeps every invariant, and each injected bug trips a checker."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Snapshot transfers of several chunks, with flow control and retransmission."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

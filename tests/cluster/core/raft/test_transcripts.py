@@ -1,7 +1,5 @@
 """Runs each Raft transcript in `tests/transcripts` as a test."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

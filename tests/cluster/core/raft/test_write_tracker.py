@@ -1,7 +1,5 @@
 """Holding back messages until the writes that they depend on are durable."""
 
-from __future__ import annotations
-
 from cluster.core.raft.messages import HardState, TimeoutNow
 from cluster.core.raft.write_tracker import HELD_MESSAGES_MAX, WriteTracker
 

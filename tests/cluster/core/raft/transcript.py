@@ -25,8 +25,6 @@ Links are written `n1>n2`. Election timers fire after 150 ms at n1, 165 at n2, 1
   under-way n1>n2 [Kind …]       what is in flight on the link
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

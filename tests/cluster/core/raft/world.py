@@ -4,8 +4,6 @@ Nothing happens on its own: the test delivers, drops, persists and crashes. A cr
 loses the writes in flight.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 

@@ -9,8 +9,6 @@ replaced.
 Cells are compared as replicas compare them. Start and end times are in true time.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.core.policy import Policy, RingstorePolicy

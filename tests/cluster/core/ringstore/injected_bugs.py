@@ -1,7 +1,5 @@
 """Bugs that have no policy setting, injected by patching so that tests can show what each one breaks."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

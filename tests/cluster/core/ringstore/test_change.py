@@ -5,8 +5,6 @@ row belongs to `n2`, `n3` and `n5` before the change, and to `n2`, `n3` and `n4`
 two replicas form the quorum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

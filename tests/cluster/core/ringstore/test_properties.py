@@ -5,8 +5,6 @@ and reordered hints in `test_course`, removal by a minority and convictions afte
 coordinators with a stale ring in `test_change`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

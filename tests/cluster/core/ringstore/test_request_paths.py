@@ -1,7 +1,5 @@
 """The read and write paths with replicas that are down, unresponsive or stale."""
 
-from __future__ import annotations
-
 from collections import deque
 
 import msgspec

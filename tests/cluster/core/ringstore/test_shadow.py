@@ -1,7 +1,5 @@
 """The shadow round: nine nodes in three racks restart while the first node stays down."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.policy import Policy, RingstorePolicy

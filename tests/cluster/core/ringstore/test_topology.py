@@ -1,7 +1,5 @@
 """Node removal and rejoining."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -4,8 +4,6 @@ Effects are performed in order, as in a real node. A disk completes its writes i
 the unfinished ones. A paused process handles no input; on resume it learns of the pause before any queued message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from heapq import heappop, heappush
 from typing import Any

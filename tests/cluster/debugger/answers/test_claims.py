@@ -1,7 +1,5 @@
 """Every claim of a `why` answer is true of the simulator's real state, and the verifiers catch claims that are not."""
 
-from __future__ import annotations
-
 from enum import Enum
 from pathlib import Path
 

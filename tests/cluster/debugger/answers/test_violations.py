@@ -1,7 +1,5 @@
 """The explanation of a violation names the node that got the request, and why it considers itself the leader."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The claims of `why` answers in known situations. `test_claims` checks that claims are true."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

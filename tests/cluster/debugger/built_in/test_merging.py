@@ -1,7 +1,5 @@
 """Merging the nodes' turn reports gives the trace that the simulator records for the same run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

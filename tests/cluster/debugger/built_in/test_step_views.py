@@ -1,7 +1,5 @@
 """The dashboard's view at a step, compared with the simulated nodes themselves and with `show`."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The rows of a diagram contain every message once, in causal order, and an election is easy to follow."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

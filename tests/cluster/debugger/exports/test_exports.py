@@ -1,7 +1,5 @@
 """Exported traces meet the requirements of ShiViz, Perfetto and Mermaid."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Questions about suspicions and rumors, in a simulated run and in recordings of it."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 

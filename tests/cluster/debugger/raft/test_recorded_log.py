@@ -1,7 +1,5 @@
 """Reconstruction of a node's log from its traced messages."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.debugger.raft.recorded_log import UNKNOWN_CONTENT_TEXT, describe_recorded_log

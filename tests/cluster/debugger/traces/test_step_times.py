@@ -1,7 +1,5 @@
 """The times of steps, before and after the oldest ones are discarded."""
 
-from __future__ import annotations
-
 from cluster.debugger.traces.step_times import StepTimes
 
 

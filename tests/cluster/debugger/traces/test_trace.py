@@ -1,7 +1,5 @@
 """The trace of a simulated run is complete and causally ordered."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

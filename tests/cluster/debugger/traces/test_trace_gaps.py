@@ -1,7 +1,5 @@
 """Answers about recordings whose trace began mid-run, was turned off, or lost reports."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

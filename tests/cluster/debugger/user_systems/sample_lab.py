@@ -1,7 +1,5 @@
 """Builds the events of a lab of three user-supplied nodes, as the supervisor and the router would report them."""
 
-from __future__ import annotations
-
 import json
 
 from msgspec.structs import replace

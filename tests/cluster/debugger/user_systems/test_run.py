@@ -1,7 +1,5 @@
 """The trace of user-supplied nodes: order, causes, search, folding, exports and bounds."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The state that user-supplied nodes report, and their elections, in the debugger."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

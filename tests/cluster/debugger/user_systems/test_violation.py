@@ -1,7 +1,5 @@
 """`why violation` for user-supplied nodes, checked against the raw events of the run."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """Checks the claims of `why violation` against the raw events of a run, in the form that `faultline export` prints."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

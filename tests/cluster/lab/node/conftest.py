@@ -1,7 +1,5 @@
 """Fixtures: a run directory, a fake supervisor, and nodes."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Data directories of three nodes with the same log, small enough to be corrupted a thousand times."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """A fake supervisor, free ports, and nodes that run in this process or in their own."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

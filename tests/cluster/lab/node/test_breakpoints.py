@@ -1,7 +1,5 @@
 """Message breakpoints: a node stops before the matching message, and resumes from there."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """The node's control connection: safety events are never lost silently, and buffers are bounded."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A truncated, corrupted, incomplete or mixed-up log either opens to a prefix of what was written or is rejected."""
 
-from __future__ import annotations
-
 import random
 import shutil
 from collections import Counter

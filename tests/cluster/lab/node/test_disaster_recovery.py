@@ -1,7 +1,5 @@
 """Disaster recovery: creating a new cluster from one survivor's data directory."""
 
-from __future__ import annotations
-
 import errno
 from pathlib import Path
 from unittest import mock

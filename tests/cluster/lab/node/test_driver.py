@@ -1,7 +1,5 @@
 """The order within a step: clock, inputs, timers, then effects in order. Uses a scripted replica and a fake clock."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

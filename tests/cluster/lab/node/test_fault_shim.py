@@ -1,7 +1,5 @@
 """Network fault injection at a node, on a clock that the test controls."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """The queue of inputs for a node's next step, and its limits."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.effects import ClientBatch, FromClient, FromPeer, OperatorCommand

@@ -1,7 +1,5 @@
 """The key-value store over real sockets and disks: transactions, leases, sessions and watches."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Three complete nodes on loopback: elections, requests, and behaviour under each type of fault."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Nodes as processes: how they exit, and how they handle SIGSTOP and SIGKILL."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """A node's step recorder reports every transmission of a message."""
 
-from __future__ import annotations
-
 import random
 from typing import cast
 

@@ -1,7 +1,5 @@
 """Round-trip times measured from the node's own messages."""
 
-from __future__ import annotations
-
 from cluster.core.gossip.messages import Ack, Syn
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, Entry
 from cluster.core.types import SECOND

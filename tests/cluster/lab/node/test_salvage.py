@@ -1,7 +1,5 @@
 """Salvaging the readable part of a damaged log, and repairing the log."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Appending to the last segment, with direct I/O and through the page cache."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Segment files: recovery, repair, rollover, locking, and durability under SIGKILL."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Storage writes on the event loop and on the writer thread: group commit, ordering, disk faults and I/O errors."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable

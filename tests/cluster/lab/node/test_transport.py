@@ -1,7 +1,5 @@
 """A node's sockets: messages of authenticated peers arrive; other traffic is rejected, counted and bounded."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

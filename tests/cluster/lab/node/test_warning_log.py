@@ -1,7 +1,5 @@
 """Warnings are all counted, but logged at most once per second."""
 
-from __future__ import annotations
-
 from cluster.core.types import SECOND
 from cluster.lab.node.warning_log import WarningLog
 

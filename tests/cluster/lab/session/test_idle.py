@@ -1,7 +1,5 @@
 """The session that is used when no lab is running."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

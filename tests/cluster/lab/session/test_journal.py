@@ -1,7 +1,5 @@
 """Writing recordings and histories: framing, size limits, and write errors, which must not stop the lab."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The milestones that a supervisor keeps for re-enactments."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,7 +1,5 @@
 """Playback of recordings: truncated and damaged files, seeking and stepping."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Incremental search for log lines in a recording."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Fixtures: live labs that stop after the test, and virtual time for labs with fake processes."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator

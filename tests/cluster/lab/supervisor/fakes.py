@@ -3,8 +3,6 @@
 Signals and forks take effect only when the test calls `kernel()`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Helpers for tests of live labs: a client that records events, a lab factory, and process inspection."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -1,7 +1,5 @@
 """Attached clients: event coalescing for slow readers, limits, disconnection, and shutdown after the last operator."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The live checkers: when a check is ok, violated or unknown, and the operation counters."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from typing import Any

@@ -1,7 +1,5 @@
 """The collector: handshakes on the control socket, validation of node events, and breakpoint reports."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import cast
 

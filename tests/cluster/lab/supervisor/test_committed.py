@@ -1,7 +1,5 @@
 """The last committed entry, which a lab stores for the next lab on the same data directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from cluster.lab.supervisor.committed import CommittedEntry, CommittedProgress

@@ -1,7 +1,5 @@
 """A data directory stores its membership: the next start reuses it, or is rejected with the options to use."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The live debugger freezes a real cluster at breakpoints, without the nodes noticing."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """The event hub delivers events in one order, and wakes a waiter when its condition holds."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

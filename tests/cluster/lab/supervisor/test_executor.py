@@ -1,7 +1,5 @@
 """The effect of each command on a lab. Every command gets exactly one result."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The `every` and `expect` commands."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 

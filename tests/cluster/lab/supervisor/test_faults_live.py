@@ -1,7 +1,5 @@
 """Faults injected into real processes, including overlapping faults and external signals."""
 
-from __future__ import annotations
-
 import os
 import signal
 

@@ -1,7 +1,5 @@
 """Freezing a live cluster causes no election, clock gap, suspicion or client timeout."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Inferring the initial voters from the logs in a data directory of an older release."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A leader request is retried on the current leader until it succeeds, or times out with a reason."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Raft membership changes on real processes under load."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The steps that the nodes of a live lab report are enough to explain an election."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -4,8 +4,6 @@ Nothing is measured at full speed. There, a busy machine stalls a node for longe
 rightly reports a clock gap or starts an election.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 from statistics import median
 

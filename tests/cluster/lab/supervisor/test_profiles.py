@@ -1,7 +1,5 @@
 """Timing constraints of the profiles, injected bugs, and validation of lab specs."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import msgspec

@@ -1,7 +1,5 @@
 """No process outlives its lab, whichever dies first, even with a paused node and a partition."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Lab startup: voters start first and other nodes after the first election, subject to faults injected meanwhile."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`tune`, `set`, `undo`, `heal` and `reset` in a supervisor with fake processes."""
 
-from __future__ import annotations
-
 import asyncio
 
 import msgspec

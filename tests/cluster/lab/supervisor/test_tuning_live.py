@@ -1,7 +1,5 @@
 """Tuning and heartbeat reports with real node processes. Each node reports the settings that it actually uses."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import SECOND

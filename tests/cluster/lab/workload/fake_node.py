@@ -1,7 +1,5 @@
 """A real client port without a replica behind it. The test supplies the replies."""
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.core.kv.ops import Reply

@@ -1,7 +1,5 @@
 """Acknowledged writes are tracked per slot, counted, and compared with a scan."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.lab.workload.client import AcknowledgedWrites

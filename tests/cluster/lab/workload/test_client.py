@@ -1,7 +1,5 @@
 """A client records an invocation before sending, then the outcome, and changes process after an `info`."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, cast
 

@@ -1,7 +1,5 @@
 """Every request on a connection ends with an accurate outcome, whatever the node does."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable

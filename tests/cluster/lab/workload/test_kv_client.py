@@ -1,7 +1,5 @@
 """The key-value client against a fake node: definite outcomes, retries, leases and watches."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator

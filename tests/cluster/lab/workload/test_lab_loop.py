@@ -1,7 +1,5 @@
 """A client's event loop runs on lab time."""
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 from collections.abc import Coroutine

@@ -1,7 +1,5 @@
 """Generated operations: unique values, one writer per slot, and hot keys rotated by a shared clock."""
 
-from __future__ import annotations
-
 import random
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Operations are scheduled at a steady rate, on a fake clock."""
 
-from __future__ import annotations
-
 import asyncio
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Routing follows a limited number of redirects, and never resends a request that may have taken effect."""
 
-from __future__ import annotations
-
 import random
 from typing import cast
 

@@ -1,7 +1,5 @@
 """A watch over a real port: batches, acknowledgements, and every way to end."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The run checker retires only keys that clients no longer use, and checks each completely before retiring it."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.check.register import register

@@ -1,7 +1,5 @@
 """The simulator's debugger: navigation, branches and `blame`."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

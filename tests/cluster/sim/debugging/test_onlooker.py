@@ -1,7 +1,5 @@
 """An observer receives the events of a complete lab, and does not affect the run."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

@@ -1,7 +1,5 @@
 """`forget` and `rumor from` in simulated runs, with the gossip invariants checked."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

@@ -1,7 +1,5 @@
 """A clock that steps by an hour and back silences no node and causes no lasting conviction."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.detect.phi import silence_limit_us

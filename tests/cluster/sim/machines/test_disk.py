@@ -1,7 +1,5 @@
 """The simulated disk: a crash keeps durable writes, and may lose or tear the others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from cluster.core.raft.messages import Entry, HardState

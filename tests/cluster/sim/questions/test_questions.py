@@ -1,7 +1,5 @@
 """The debugger's `what if`: its overrides, its statistics and its answers."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -1,7 +1,5 @@
 """Encoding and validation of repro files, and the totals and interruption of seed sweeps."""
 
-from __future__ import annotations
-
 import codecs
 import gzip
 import json

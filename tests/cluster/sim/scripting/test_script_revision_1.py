@@ -1,7 +1,5 @@
 """Scripts that the current rules run differently keep their trace under the rules of revision 1."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

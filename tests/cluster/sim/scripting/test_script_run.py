@@ -1,7 +1,5 @@
 """Fault scripts in the simulator: execution, expectations, unsupported commands and repros."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A sweep on a real Dask scheduler gives the same results as a local one, even if a worker dies."""
 
-from __future__ import annotations
-
 import os
 import queue
 import re

@@ -1,7 +1,5 @@
 """The auditor fails a run that lost an acknowledged write, and no other run."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.kv.ops import Reply, Scan

@@ -1,7 +1,5 @@
 """Housekeeping compacts the store's history and deletes old keys, so that long runs stay bounded."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import SECOND

@@ -1,7 +1,5 @@
 """Writes that are retried in a session take effect exactly once, and the checker detects it if they do not."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Display names of checks and of event log tags."""
 
-from __future__ import annotations
-
 from cluster.check.invariants import MONITORS
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan

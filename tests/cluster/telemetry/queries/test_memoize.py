@@ -1,7 +1,5 @@
 """A result is reused for the same object and recomputed for a different one."""
 
-from __future__ import annotations
-
 import msgspec
 
 from cluster.telemetry.queries.memoize import memoize_last, memoize_last_per_node

@@ -1,7 +1,5 @@
 """The periods in which a peer could not send heartbeats to an observer."""
 
-from __future__ import annotations
-
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all

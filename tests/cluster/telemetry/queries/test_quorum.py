@@ -1,7 +1,5 @@
 """The quorum status of a side reflects the state of its processes, links and disks."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault

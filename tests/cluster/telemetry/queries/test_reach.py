@@ -1,7 +1,5 @@
 """A rumour's reach when reports are late, missing or repeated, as they can be in a live lab."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 from cluster.telemetry.events import NodeAdded, RumourLearned

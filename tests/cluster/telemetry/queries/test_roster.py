@@ -1,7 +1,5 @@
 """The leader is the running node with the highest term that has not stepped down."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import NodeId

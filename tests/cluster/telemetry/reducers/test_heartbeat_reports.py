@@ -1,7 +1,5 @@
 """Heartbeat reports, from a node's failure detector to the samples in a view."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Leader terms are ordered by start time, regardless of the arrival order of events."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """Dropped messages between sides are counted from the start of the current partition."""
 
-from __future__ import annotations
-
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all

@@ -1,7 +1,5 @@
 """Which nodes count towards the spread of a rumour."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.reports.report import Reporter

@@ -1,7 +1,5 @@
 """Samples are rates between totals, and a restart does not produce a negative rate."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry import events as e

@@ -1,7 +1,5 @@
 """The spread of a broadcast value includes only what the logged messages show."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.event_types.traffic import MESSAGE_DROPPED, MessagesLogged

@@ -1,7 +1,5 @@
 """Chapters of a recording: grouping, descriptions and start positions."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND

@@ -1,7 +1,5 @@
 """The vacuity rules, availability and protocol checks of a lab of user-supplied nodes."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

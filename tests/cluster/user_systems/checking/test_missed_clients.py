@@ -1,7 +1,5 @@
 """Faults on servers that did not reach the application."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.event_types.servers import ServerInfo, ServerPort

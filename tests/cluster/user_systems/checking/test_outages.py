@@ -1,7 +1,5 @@
 """The outages that a report lists."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.events import FaultBegan

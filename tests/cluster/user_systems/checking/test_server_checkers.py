@@ -1,7 +1,5 @@
 """The checks of a server file: lost writes, several leaders, crashes and vacuity."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import MS, SECOND

@@ -1,7 +1,5 @@
 """Client outcomes, timeouts and response validation, and each workload against its checker."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import MS, SECOND

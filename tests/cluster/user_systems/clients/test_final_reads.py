@@ -1,7 +1,5 @@
 """Final reads must neither fail a correct node that is slow to converge, nor pass a node that was not read."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

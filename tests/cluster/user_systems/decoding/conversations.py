@@ -1,7 +1,5 @@
 """Conversations in each protocol, with the lines that they decode to. Every secret in them contains `SECRET`."""
 
-from __future__ import annotations
-
 import struct
 
 from cluster.user_systems.application.kinds import Route

@@ -1,7 +1,5 @@
 """Random transactions, including senseless ones. Each write stores an ID of its own, such as `id7`."""
 
-from __future__ import annotations
-
 import itertools
 
 from tests.cluster.user_systems.decoding.conversations import SYNC, execute, parse, pg, resp

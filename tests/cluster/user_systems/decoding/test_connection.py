@@ -1,7 +1,5 @@
 """Whole connections: their requests, and the invariants that hold for any input."""
 
-from __future__ import annotations
-
 import gc
 import random
 import sys

@@ -1,7 +1,5 @@
 """The traffic between real clients and real servers."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,8 +1,6 @@
 """The facts in a request's record. `test_real_servers` compares the fates with real databases."""
 # ruff: noqa: S608
 
-from __future__ import annotations
-
 import gzip
 import struct
 import zlib

@@ -1,8 +1,6 @@
 """The text and shape of single requests."""
 # ruff: noqa: S608
 
-from __future__ import annotations
-
 import json
 import random
 import uuid

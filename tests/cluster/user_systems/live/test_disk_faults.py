@@ -1,7 +1,5 @@
 """Which exits a full disk explains, and when the server restarts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

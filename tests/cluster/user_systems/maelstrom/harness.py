@@ -1,7 +1,5 @@
 """Runs the engine in virtual time, with nodes that are Python functions."""
 
-from __future__ import annotations
-
 import json
 import random
 

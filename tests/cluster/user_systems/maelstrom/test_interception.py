@@ -1,7 +1,5 @@
 """Holding, editing and stepping single messages, and the grammar of these commands."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Routing, faults, backpressure and protocol errors between nodes."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Hangs and failed handshakes are reported with their cause, and faults are not mistaken for them."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import MS, SECOND

@@ -1,7 +1,5 @@
 """`--ordered` keeps each link's messages in order, whatever delays them."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

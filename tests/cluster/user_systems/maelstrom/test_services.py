@@ -1,7 +1,5 @@
 """The guarantees of the built-in services, and the anomalies that they must show."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

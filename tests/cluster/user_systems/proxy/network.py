@@ -1,7 +1,5 @@
 """A `ServerProxy` in front of listeners that the test owns, with callers that belong to real process groups."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """`blackhole` drops packets, so that the kernel of the caller notices a dead peer."""
 
-from __future__ import annotations
-
 import errno
 import socket
 

@@ -1,7 +1,5 @@
 """The delay queue is FIFO regardless of delays, loses nothing during a partition, and is bounded."""
 
-from __future__ import annotations
-
 import random
 
 import hypothesis

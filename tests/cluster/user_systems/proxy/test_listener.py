@@ -1,7 +1,5 @@
 """A proxy port refuses connections while its server does."""
 
-from __future__ import annotations
-
 import os
 import socket
 

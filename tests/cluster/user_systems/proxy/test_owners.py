@@ -1,7 +1,5 @@
 """A connection is attributed to the server whose process group, or a descendant of that group, holds its socket."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import socket

@@ -1,7 +1,5 @@
 """Which of an application's requests are reported in real time."""
 
-from __future__ import annotations
-
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.user_systems.application.kinds import Route
 from cluster.user_systems.application.work import WorkTally

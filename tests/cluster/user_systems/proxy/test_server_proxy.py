@@ -1,7 +1,5 @@
 """Faults, stream semantics, limits and counters of the proxy for server files, on real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

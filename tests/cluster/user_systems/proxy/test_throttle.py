@@ -1,7 +1,5 @@
 """The connections of a link share its bandwidth limit, take turns, and keep the order of their bytes."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Each row of the manual's comparison with Toxiproxy, on real sockets. The tests control the proxy's clock."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """The router's main loop, with a minimal target and with this test as the supervisor."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import tempfile

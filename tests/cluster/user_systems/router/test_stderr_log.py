@@ -1,7 +1,5 @@
 """A node's log never loses output without a warning."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

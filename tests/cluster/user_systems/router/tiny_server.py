@@ -3,8 +3,6 @@
 Usage: tiny_server.py serve|adapt PORT [DEFECT]. A request to the server is one line of JSON, or ROLE, ENV or EXIT.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

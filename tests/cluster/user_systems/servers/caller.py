@@ -61,7 +61,7 @@ class Handler(socketserver.StreamRequestHandler):
         calls = {"tcp": call_tcp, "udp": call_udp, "fresh": call_from_fresh_socket}
         try:
             response = calls[words[0]](int(words[1]), float(words[2])) if len(words) == 3 else "echoed"
-        except (TimeoutError, queue.Empty):
+        except TimeoutError, queue.Empty:
             response = "no echo"
         self.wfile.write(f"{response}\n".encode())
 

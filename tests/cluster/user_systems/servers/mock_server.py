@@ -1,7 +1,5 @@
 """A loopback server that sends fixed responses."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager, suppress
 

@@ -1,7 +1,5 @@
 """Which UDP sockets count as a way around a fault between two servers."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.runtime.platform.sockets import ephemeral_ports

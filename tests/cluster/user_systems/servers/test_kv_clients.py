@@ -1,7 +1,5 @@
 """The built-in workload clients against mock servers. A wrongly definite error would cause false violations."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import random

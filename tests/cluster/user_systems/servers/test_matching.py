@@ -1,7 +1,5 @@
 """Line endings and the time limit in users' patterns."""
 
-from __future__ import annotations
-
 import re
 from unittest.mock import Mock
 

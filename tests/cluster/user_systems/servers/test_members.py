@@ -1,7 +1,5 @@
 """The members probe: its keys, the completeness of its responses, and the opinions that it reads from them."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.server_file.config import parse_server_file

@@ -1,7 +1,5 @@
 """The monitor's warnings about a server that never recovers, and about a slow pattern."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from unittest.mock import AsyncMock
 

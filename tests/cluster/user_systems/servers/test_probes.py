@@ -1,7 +1,5 @@
 """Readiness and role probes against mock servers, and the detection of non-loopback listeners."""
 
-from __future__ import annotations
-
 import os
 import socket
 

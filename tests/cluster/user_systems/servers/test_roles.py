@@ -1,7 +1,5 @@
 """The choice of the current leader from the results of role probes."""
 
-from __future__ import annotations
-
 from cluster.telemetry.event_types.servers import UNRESPONSIVE
 from cluster.user_systems.protocol.outbox import Clock, Outbox
 from cluster.user_systems.servers.roles import RoleTracker, ShardRoles

@@ -1,7 +1,5 @@
 """Runs small programs under the shims, without an engine. Set NODE_PYTHON to test another Python version."""
 
-from __future__ import annotations
-
 import os
 import sys
 import textwrap

@@ -1,7 +1,5 @@
 """Simulated runs of a program: their setups, verdicts, faults, scripts and overrides."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Leader inference, the nemesis that targets the leader, and topologies."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -4,8 +4,6 @@
 must not be loaded in a process that later forks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

@@ -1,7 +1,5 @@
 """A fake consensus store with the operations that a lock uses."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from cluster.core.errors import OutcomeUnknown

@@ -1,7 +1,5 @@
 """A Raft group with real node processes, started without a zygote. The test acts as the runner."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -3,8 +3,6 @@
 `USER` can read and write only the keys that runs use. Its password has characters that a URL must encode.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Starts a real etcd for a test, on loopback ports and in a private directory."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

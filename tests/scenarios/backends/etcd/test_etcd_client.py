@@ -1,7 +1,5 @@
 """Tests of the `Kv` client against real etcd. Each check runs in a subprocess, because it loads gRPC."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Tests of the local etcd backend: three members form a cluster and survive the loss of one."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Tests of `KvLock` against a fake store, which can lose responses on demand."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.backends.etcd.lock import KvLock

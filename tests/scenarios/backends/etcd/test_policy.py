@@ -1,7 +1,5 @@
 """Tests of building a Raft node policy from the timers and injected bugs in an incident spec."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of the `Kv` client for the built-in Raft group: the shared contract, and group-specific features."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Events from a group's nodes are recorded with timestamps from the run's clock."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

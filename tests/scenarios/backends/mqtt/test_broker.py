@@ -1,7 +1,5 @@
 """Authentication and readiness of the built-in broker. The bus contract is in tests/scenarios/kit/test_bus.py."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """A Redis primary and its replica, as a backend prepares them, started without a zygote."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from pathlib import Path

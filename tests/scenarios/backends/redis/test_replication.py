@@ -1,7 +1,5 @@
 """Tests of asynchronous replication and promotion with a real primary and replica."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

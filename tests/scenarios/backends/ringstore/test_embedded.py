@@ -1,7 +1,5 @@
 """Tests of the messages between a ring store's runner and its nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of rack, token and seed assignment, and of the restart order."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.ringstore.placement import Placement

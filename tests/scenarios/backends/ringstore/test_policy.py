@@ -1,7 +1,5 @@
 """Tests of the ring store options in an incident spec."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

@@ -1,7 +1,5 @@
 """Tests of seed discovery against a fake registry."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The row file merges cells like the state machine, in any order, and keeps committed data."""
 
-from __future__ import annotations
-
 import itertools
 from pathlib import Path
 

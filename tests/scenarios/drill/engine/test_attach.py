@@ -1,7 +1,5 @@
 """Instructors and observers attached to a drill."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator

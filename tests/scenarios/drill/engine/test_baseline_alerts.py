@@ -1,7 +1,5 @@
 """Alerts that are relative to the baseline, with a different seed for each batch as in a drill."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

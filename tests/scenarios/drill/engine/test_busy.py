@@ -1,7 +1,5 @@
 """A batch that ran on an overloaded host is not scored, and the drill adapts its time scale."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import count
 from pathlib import Path

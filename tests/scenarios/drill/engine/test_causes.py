@@ -1,7 +1,5 @@
 """A drill varies its cause, and shows nothing but the logs that would identify it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import combinations
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The change log that the on-call engineer sees during a drill."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.drill.engine.changes import list_changes

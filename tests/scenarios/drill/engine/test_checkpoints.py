@@ -1,7 +1,5 @@
 """A drill that lost its terminal can be resumed from one other terminal for a few minutes."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

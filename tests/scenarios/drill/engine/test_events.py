@@ -1,7 +1,5 @@
 """The event lines that a drill announces to the trainee, instructors and observers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """Hints are given one at a time, after the page, until none are left."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

@@ -1,7 +1,5 @@
 """Line pins, details, severities and status updates: parsing, recording, pausing and resuming."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`kill -9` during a batch leaves no process running, and the finished batches can still be scored."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Rollbacks, restarts between batches and stakeholder questions, in sessions that start no processes."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

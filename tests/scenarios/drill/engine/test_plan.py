@@ -1,7 +1,5 @@
 """A drill's plan is determined by the incident spec, the seed and the level."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Resolving a drill reports whether the fix held. Resolving too early has no effect."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

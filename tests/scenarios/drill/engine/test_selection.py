@@ -1,7 +1,5 @@
 """Random selection of an incident for a drill."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Drills with real processes: the records trigger the page, the fix works, and the score reflects it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

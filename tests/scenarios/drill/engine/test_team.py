@@ -1,7 +1,5 @@
 """Team membership, the actions of each role, and the instructor's commands."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any, cast
 

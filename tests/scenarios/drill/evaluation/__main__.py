@@ -1,7 +1,5 @@
 """`python -m tests.scenarios.drill.evaluation`: compare the scores of drill strategies."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import Iterable

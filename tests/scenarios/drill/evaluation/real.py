@@ -1,7 +1,5 @@
 """Plays a drill against real processes with one of the strategies."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from pathlib import Path

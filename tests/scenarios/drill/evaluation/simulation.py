@@ -8,8 +8,6 @@ Only single settings and the minimal fix were measured. Everything else is assum
 A drill with a cause has no measurements. Its batches are clean if they have the cause's fix, and otherwise unmitigated.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 

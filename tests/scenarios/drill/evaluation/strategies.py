@@ -8,8 +8,6 @@ lucky enough to pick the value of the fixed variant. In a lab drill they name th
 reveals. The *lazy* strategies know the service and its causes, but not which cause this drill has.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """The scores of each strategy over every built-in incident and ten lab drills, or over every cause, at level 2."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from scenarios.catalog import load_incident

@@ -1,7 +1,5 @@
 """Strategies that never read the records score poorly, and a correct investigation scores well."""
 
-from __future__ import annotations
-
 from statistics import fmean
 
 import pytest

@@ -1,7 +1,5 @@
 """The interface through which a strategy plays a drill, whether simulated or real."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

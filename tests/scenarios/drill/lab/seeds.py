@@ -1,7 +1,5 @@
 """A seed for each kind of lab drill fault, on one node and on several."""
 
-from __future__ import annotations
-
 from scenarios.drill.lab.faults import pick_fault
 
 SEED_COUNT: dict[str, int] = {}

@@ -1,7 +1,5 @@
 """The conditions under which a lab drill raises alerts."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import MS, SECOND, Micros, NodeId

@@ -1,7 +1,5 @@
 """Actions before the cluster has started are rejected."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Lab drill faults are determined by the seed, have distinct descriptions, and map to valid lab commands."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands.grammar import parse

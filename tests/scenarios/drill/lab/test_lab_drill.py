@@ -1,7 +1,5 @@
 """Drills on a real cluster: every fault raises an alert, the baseline raises none, and a mitigation ends the drill."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

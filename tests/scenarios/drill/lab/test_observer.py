@@ -1,7 +1,5 @@
 """The log of a lab drill hides what only the supervisor knows, however the supervisor words it."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.raft.descriptions import ROLE_TEMPLATES, RoleEvent

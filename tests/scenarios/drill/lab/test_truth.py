@@ -1,7 +1,5 @@
 """The lab drill's menu hides the nodes, and its ground truth marks only the lines that show the fault."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A repair whose crew is still working when the drill ends is not credited."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The statements of the debrief after a drill."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The figures in a post-mortem, checked against the raw records of the drill's runs."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

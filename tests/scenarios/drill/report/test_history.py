@@ -1,7 +1,5 @@
 """Saved drills, and the spaced repetition that selects the next incident."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -3,8 +3,6 @@
 Batches start every 20 s and last 5 s. The page comes at 43 s, and an impacted batch has 17 violations for 15 orders.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

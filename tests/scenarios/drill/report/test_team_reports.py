@@ -1,7 +1,5 @@
 """Who did what in the saved file, reports, post-mortem, timeline and comparisons of a team drill."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """Scoring rules 2, on synthetic logs of the incident stale-lock-holder, which `fencing=on` fixes."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import astuple, replace
 

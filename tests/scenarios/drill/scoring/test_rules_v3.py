@@ -1,7 +1,5 @@
 """Scoring rules 3, on synthetic logs of stale-lock-holder, a SEV1 that `fencing=on` fixes."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Scoring of synthetic drills: untouched, fixed, made worse, run on an overloaded host, or ended early."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The ground truth of a synthetic stale-lock-holder run, in which w1 pauses and then charges orders a second time."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Parsing drill scripts, and the errors for invalid lines."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

@@ -1,7 +1,5 @@
 """Completion and command previews in the on-call console."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.catalog import load_incident, load_specs

@@ -1,7 +1,5 @@
 """The queries of a drill's text prompt, on synthetic records of a batch."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

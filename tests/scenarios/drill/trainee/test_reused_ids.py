@@ -1,7 +1,5 @@
 """Every batch of an incident reuses the same IDs, yet a search shows each ID's history only once."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 

@@ -1,7 +1,5 @@
 """A log search matches its words in any order, unless it is quoted."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.drill.trainee.log_lines import find_matches, split_search_terms

@@ -1,7 +1,5 @@
 """A drill shuffles a setting's values, so its help must name them. Renamed values and fields keep their old names."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

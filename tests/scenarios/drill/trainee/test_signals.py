@@ -1,7 +1,5 @@
 """What a drill measures from a batch's records: signals, log levels, request IDs, alert states and searches."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The `status` command, and how actions, alerts and their repeats are reported."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

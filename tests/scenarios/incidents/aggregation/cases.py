@@ -1,7 +1,5 @@
 """Look up the outcomes of metamorphic cases by the settings that they override."""
 
-from __future__ import annotations
-
 from scenarios.catalog import load_incident
 
 

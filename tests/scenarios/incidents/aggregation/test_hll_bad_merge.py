@@ -1,7 +1,5 @@
 """End-to-end runs of hll-bad-merge. User names and hashes are fixed, so every run publishes the same totals."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.scenarios.incidents.aggregation.cases import outcomes_by_overrides

@@ -1,7 +1,5 @@
 """Compatibility of serialized HyperLogLog sketches with Valkey and Redis."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator
 
 import pytest

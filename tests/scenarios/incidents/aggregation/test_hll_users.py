@@ -1,7 +1,5 @@
 """The assignment of users to shards in hll-bad-merge."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.incidents.aggregation.hll_bad_merge.users import _users_seen_by_shard

@@ -1,7 +1,5 @@
 """End-to-end runs of the rate-limit-bypass incident."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.scenarios.incidents.aggregation.cases import outcomes_by_overrides

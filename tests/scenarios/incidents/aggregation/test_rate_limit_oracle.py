@@ -1,7 +1,5 @@
 """Unit tests of the rate-limit-bypass oracle on synthetic records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

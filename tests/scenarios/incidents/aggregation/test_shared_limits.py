@@ -1,7 +1,5 @@
 """Rate limiters that share a counter in a real Redis server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, cast

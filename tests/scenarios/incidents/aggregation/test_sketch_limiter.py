@@ -1,7 +1,5 @@
 """The Count-Min sketch limiter of cms-collateral: collisions, exact counters and windows."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Token buckets in memory (property-based) and in a real Redis server, and the fraud service's queue."""
 
-from __future__ import annotations
-
 import hypothesis
 import hypothesis.strategies as st
 import pytest

@@ -1,7 +1,5 @@
 """End-to-end runs of the token-bucket-burst incident."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.scenarios.incidents.aggregation.cases import outcomes_by_overrides

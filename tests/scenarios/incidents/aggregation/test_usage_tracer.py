@@ -1,7 +1,5 @@
 """The quota usage that a gateway of the rate-limit-bypass incident traces."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import cast

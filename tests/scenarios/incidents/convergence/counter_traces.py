@@ -3,8 +3,6 @@
 States may arrive late, twice, out of order or never. The same trace can drive correct and buggy counters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import permutations
 from typing import Any

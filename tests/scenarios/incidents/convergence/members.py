@@ -1,7 +1,5 @@
 """The gossip-storm nodes on an in-memory network, with virtual time and instant delivery."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Property tests of the CRDT counters under arbitrary delivery, and checks that they catch injected bugs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import hypothesis

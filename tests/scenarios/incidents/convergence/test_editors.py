@@ -1,7 +1,5 @@
 """Operational transformation with and without a server. Each test controls the order of edits and deliveries."""
 
-from __future__ import annotations
-
 from itertools import permutations, product
 
 import pytest

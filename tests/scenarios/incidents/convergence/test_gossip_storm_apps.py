@@ -1,7 +1,5 @@
 """The gossip-storm processes in one event loop: a small cluster, a client, and a rollout that moves every range."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any, cast

@@ -1,7 +1,5 @@
 """The Unix datagram sockets of the gossip-storm incident."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from contextlib import closing

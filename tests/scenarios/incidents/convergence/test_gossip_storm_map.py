@@ -1,7 +1,5 @@
 """The gossip-storm slot map: epochs, restarts, client caches and convergence speed, with injected bugs."""
 
-from __future__ import annotations
-
 from itertools import permutations, product
 
 import pytest

@@ -1,7 +1,5 @@
 """Unit tests of the lww-lost-update oracle on synthetic records."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

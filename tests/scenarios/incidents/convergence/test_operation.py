@@ -1,7 +1,5 @@
 """Property tests of text operations: transform, compose and normal form."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,7 +1,5 @@
 """A document server and its editors in one process, over real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

@@ -1,7 +1,5 @@
 """Two shops in one process, over real sockets: sales, syncing and persistence."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

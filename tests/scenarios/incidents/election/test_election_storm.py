@@ -1,7 +1,5 @@
 """End-to-end runs of the election-storm incident."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

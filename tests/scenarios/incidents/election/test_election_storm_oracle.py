@@ -1,7 +1,5 @@
 """Unit tests of the election-storm oracle on synthetic records."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

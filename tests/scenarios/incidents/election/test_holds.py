@@ -1,7 +1,5 @@
 """Stock holds and the reaper, against a real Redis server."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

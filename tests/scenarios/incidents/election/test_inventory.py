@@ -1,7 +1,5 @@
 """The inventory service of lock-leak-crash."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

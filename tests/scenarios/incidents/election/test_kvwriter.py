@@ -1,7 +1,5 @@
 """The election-storm writer against a fake store that responds, rejects or times out."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

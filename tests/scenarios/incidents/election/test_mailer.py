@@ -1,7 +1,5 @@
 """The mail service of split-brain-scheduler: fencing and its record of sent batches."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The payment worker of stale-lock-holder."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any, cast

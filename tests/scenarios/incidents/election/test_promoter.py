@@ -1,7 +1,5 @@
 """Redis monitors against a real primary and replica: majority promotion and demotion of the old primary."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import AsyncIterator

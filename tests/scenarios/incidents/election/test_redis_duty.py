@@ -1,7 +1,5 @@
 """The leader lock on a real Redis primary and replica, including split brain."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Redlock over three real servers: a majority decides, and a failed attempt leaves nothing behind."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The scheduler as leader: job order, the job log, catching up, and stepping down."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

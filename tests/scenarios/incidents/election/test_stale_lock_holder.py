@@ -1,7 +1,5 @@
 """End-to-end runs of the stale-lock-holder incident, including backends and process cleanup."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Unit tests of the local-quorum-divergence oracle on synthetic records."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The transactional outbox and the inventory service's deduplication."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """End-to-end runs of the outbox-double-publish incident, on built-in and real brokers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Every new page is linked to, hubs overlap and lead back to old pages."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from scenarios.incidents.suppression.bloom_skips_urls.pages import PRELOADED_PAGES, build_hubs, page_url

@@ -1,7 +1,5 @@
 """Synthetic run directories for 2pc-in-doubt. Times are in ms; the coordinator is down from 1000 to 9000."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

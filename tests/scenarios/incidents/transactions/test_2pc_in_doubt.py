@@ -1,7 +1,5 @@
 """End-to-end runs of 2pc-in-doubt, which check the specific rules that each variant violates."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The bank service: lock waits, ledger recovery after a crash, and heuristic aborts."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

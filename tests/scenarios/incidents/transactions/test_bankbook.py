@@ -1,7 +1,5 @@
 """The bank's database: durable prepares, exclusive locks, final outcomes and the change log."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from pathlib import Path

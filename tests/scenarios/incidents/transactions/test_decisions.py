@@ -1,7 +1,5 @@
 """The local and replicated decision logs: the first decision is final."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

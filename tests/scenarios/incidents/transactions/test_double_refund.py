@@ -1,7 +1,5 @@
 """End-to-end runs of the double-refund incident."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.scenarios.real_runs import RealRuns

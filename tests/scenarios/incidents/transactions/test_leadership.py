@@ -1,7 +1,5 @@
 """Lease-based leader election among coordinators."""
 
-from __future__ import annotations
-
 import asyncio
 
 from scenarios.incidents.transactions._2pc_in_doubt.leadership import LeaseLeadership

@@ -1,7 +1,5 @@
 """Unit tests of the double-refund oracle on synthetic records."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from typing import Any

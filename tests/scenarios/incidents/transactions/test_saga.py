@@ -1,7 +1,5 @@
 """The saga state machine, the saga log and the bookings store."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The saga orchestrator against stub services over real sockets: retries, giving up and resuming."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any, cast

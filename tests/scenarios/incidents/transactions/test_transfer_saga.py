@@ -1,7 +1,5 @@
 """Transfer sagas across two real banks, with coordinator crashes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Two-phase commit across two real banks, with coordinator crashes and recovery."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Two real in-process banks, and a process stub whose failpoints are functions and whose trace is a list."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager

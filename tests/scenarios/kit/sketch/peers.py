@@ -4,8 +4,6 @@ Regenerating them needs datasketch and pyprobables, which are not test dependenc
 The output file records their versions.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import warnings

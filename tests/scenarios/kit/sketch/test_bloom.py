@@ -1,7 +1,5 @@
 """A Bloom filter has no false negatives, and its error rate matches the formula, for fixed keys and hash."""
 
-from __future__ import annotations
-
 import hypothesis
 import hypothesis.strategies as st
 import pytest

@@ -1,7 +1,5 @@
 """A Count-Min sketch never undercounts, and overcounts within the paper's bound, for fixed keys and a fixed hash."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """A merge equals the sketch of the union, and estimates are within the paper's error, for fixed keys and seeds."""
 
-from __future__ import annotations
-
 import hypothesis
 import hypothesis.strategies as st
 import pytest

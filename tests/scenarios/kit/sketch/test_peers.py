@@ -1,7 +1,5 @@
 """With the same hashes, our registers, cells, bits and errors match datasketch and pyprobables (see `peers`)."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """`faultline check`: verdicts, exit codes, reports and input errors."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """`faultline check` with one history file per client."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

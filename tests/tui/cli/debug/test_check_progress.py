@@ -1,7 +1,5 @@
 """Progress of long histories: nothing for short ones, one line on a terminal, few lines elsewhere."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator
 from itertools import count

@@ -1,7 +1,5 @@
 """`faultline check` on several files: workers change neither the output nor the exit code, and never stay behind."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """`faultline check` on the Maelstrom workloads: formats, detection, options and reports."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

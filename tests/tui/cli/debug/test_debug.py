@@ -1,7 +1,5 @@
 """`faultline debug` with `--do`: commands, output and exit codes."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,7 +1,5 @@
 """`sim` and `why` explain a missed expectation about a suspicion."""
 
-from __future__ import annotations
-
 import pytest
 
 from tui.cli import run

@@ -1,7 +1,5 @@
 """`debug --script` runs the same script as `sim`, and both report side effects and lines that did not run."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

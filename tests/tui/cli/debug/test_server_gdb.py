@@ -1,7 +1,5 @@
 """`gdb` and `pdb` in a simulated server."""
 
-from __future__ import annotations
-
 import io
 import re
 import subprocess

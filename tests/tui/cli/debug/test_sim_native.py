@@ -1,7 +1,5 @@
 """`faultline sim` and `debug` with programs in Rust, Java, Ruby and other languages that need the native runtime."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """`faultline sim PROGRAM`: sweeps, repros and their replay, errors, and the command that `own` suggests."""
 
-from __future__ import annotations
-
 import errno
 import itertools
 import json

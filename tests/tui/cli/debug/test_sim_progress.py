@@ -1,7 +1,5 @@
 """What a sweep shows while it runs, and after a signal."""
 
-from __future__ import annotations
-
 import json
 import signal
 

@@ -1,7 +1,5 @@
 """The text report of `faultline sim`."""
 
-from __future__ import annotations
-
 import subprocess
 from functools import partial
 

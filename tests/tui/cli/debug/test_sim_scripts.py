@@ -1,7 +1,5 @@
 """`faultline sim --script`: outcomes, exit codes and the report."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """`faultline sim FILE.toml` with real etcd and Redis: sweeps, reports, repros and the Python API."""
 
-from __future__ import annotations
-
 import base64
 import json
 import math

@@ -1,7 +1,5 @@
 """The brief report of `faultline sim PROGRAM`."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

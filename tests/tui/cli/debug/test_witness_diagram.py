@@ -1,7 +1,5 @@
 """The witness diagram fits its width without silently truncating values."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A drill on an application reports mistakes in its options before it starts the application."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The time to recover and the impact beside those of earlier attempts, in the debrief and in `faultline drills`."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`faultline drill`: scoring on a busy machine, and script errors."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

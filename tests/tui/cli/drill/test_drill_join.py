@@ -1,7 +1,5 @@
 """`faultline drill --join`: roles, and invitations that hide the incident from the trainee."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

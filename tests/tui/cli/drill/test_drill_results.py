@@ -1,7 +1,5 @@
 """Named results: `drill --name --out`, and the comparison of result files by `drills`."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """`faultline drills`: history, due incidents, rescoring and comparison."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

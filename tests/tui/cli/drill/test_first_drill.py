@@ -1,7 +1,5 @@
 """A newcomer's first drill: the cluster of the tour, with a short baseline."""
 
-from __future__ import annotations
-
 import json
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """`faultline demo`: the playlist, rehearsals and option errors."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import AsyncIterator

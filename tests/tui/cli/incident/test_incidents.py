@@ -1,7 +1,5 @@
 """The incident commands: listing, descriptions and usage errors."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`faultline matrix`: each row lists the rules that a run violated, or why it has no verdict."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

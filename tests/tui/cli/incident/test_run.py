@@ -1,7 +1,5 @@
 """`faultline run`: the options passed to the runner, and the notices printed before the run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

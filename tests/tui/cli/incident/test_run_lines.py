@@ -1,7 +1,5 @@
 """`faultline run --lines` announces a run's progress and reports its verdict."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The summary and exit code of `run --watch` cover only this session's runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The announcer reports each change once, and stays silent while nothing changes."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """`faultline attach` with several running labs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`faultline export` writes one JSON object per event, with named fields, and nothing else to standard output."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The report of a headless run, using a fake session."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

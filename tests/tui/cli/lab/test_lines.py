@@ -1,7 +1,5 @@
 """The line-based client: commands, confirmations, queries and exit codes."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

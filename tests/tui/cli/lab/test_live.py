@@ -1,7 +1,5 @@
 """`faultline live` rejects invalid options before it starts anything."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

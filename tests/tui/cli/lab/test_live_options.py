@@ -1,7 +1,5 @@
 """`faultline live`: input validation and the length of a headless run."""
 
-from __future__ import annotations
-
 import gzip
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`faultline recover`: output streams and exit codes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """`faultline replay` with recordings and repros."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Text summaries report every problem and never claim an unmeasured result."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.commands.script import parse_script_lines

@@ -1,7 +1,5 @@
 """`faultline examples`: listing and copying."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """The command line of `faultline own`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 

@@ -1,7 +1,5 @@
 """The line-based client and the script player, with a lab of user-supplied nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

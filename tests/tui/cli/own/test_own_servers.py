@@ -1,7 +1,5 @@
 """The command line and the headless report of `faultline own FILE.toml`."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

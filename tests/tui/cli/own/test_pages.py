@@ -1,7 +1,5 @@
 """The page of a run, and the files that are kept with it."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Shell completion of commands, options and choices."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`faultline doctor`, and other commands' messages about missing components."""
 
-from __future__ import annotations
-
 import os
 import resource
 import sys

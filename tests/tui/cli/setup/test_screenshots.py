@@ -1,7 +1,5 @@
 """`faultline screenshots`: output files and errors."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The debugger screen in the app: mouse input, command output and pane layout."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import signal

@@ -1,7 +1,5 @@
 """The `blame` worker process never outlives the dashboard."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Completion and usage hints of the debugger's command line."""
 
-from __future__ import annotations
-
 import pytest
 
 from tui.modes.debugger.commands import complete_command, usage_hints

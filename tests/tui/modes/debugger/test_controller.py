@@ -1,7 +1,5 @@
 """Debugger keys: navigation, causes and effects, commands and branches."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Iterator
 from functools import cache

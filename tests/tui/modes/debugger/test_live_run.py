@@ -1,7 +1,5 @@
 """The debugger's view of a live cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from types import SimpleNamespace

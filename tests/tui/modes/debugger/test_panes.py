@@ -1,7 +1,5 @@
 """The debugger panes: layout at every size, diagram contents and explanations."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from functools import cache

@@ -1,7 +1,5 @@
 """The dashboard's pictures in the debugger."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 
 import pytest

@@ -1,7 +1,5 @@
 """The debugger's `I` key, its worker process, and the conclusion of `v`."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Search in the debugger (`/`, `n`), including jumps that wait for the simulation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from typing import Any

@@ -1,7 +1,5 @@
 """The STORY pane of `faultline debug`, and the folding of log lines."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

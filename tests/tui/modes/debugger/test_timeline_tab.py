@@ -1,7 +1,5 @@
 """Key 4: the message timeline of a running lab, for operators, observers and replays."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Key W: questions about the recent past of a running lab, checked against the simulated run that it reports."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager
 from functools import cache

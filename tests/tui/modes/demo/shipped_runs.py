@@ -3,8 +3,6 @@
 `python -m tests.tui.modes.demo.shipped_runs RUNS_DIR [SLUG ...]` replaces the recordings with the newest pairs there.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The demo mode in the running app."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The demo controller: steps, agenda, freezing and the fallback to recordings."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from pathlib import Path

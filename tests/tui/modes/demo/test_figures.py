@@ -1,7 +1,5 @@
 """The lessons that are figures, as they appear at 80x24, checked against the raw records of their shipped runs."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections import Counter

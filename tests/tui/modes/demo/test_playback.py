@@ -1,7 +1,5 @@
 """Playback of a recorded pair in the demo."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

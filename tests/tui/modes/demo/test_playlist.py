@@ -1,7 +1,5 @@
 """The demos of the default playlist, checked against the raw records of their shipped runs."""
 
-from __future__ import annotations
-
 import json
 import re
 

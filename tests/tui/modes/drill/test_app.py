@@ -1,7 +1,5 @@
 """End-to-end drills with real processes, driven by keys from the first batch to the debrief."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The CHANGES pane when its changes do not all fit."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Drill keys: actions, dialogs and navigation, and the commands that they submit."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from types import SimpleNamespace

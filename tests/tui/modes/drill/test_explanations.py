@@ -1,7 +1,5 @@
 """The console and the debrief use one unit of impact, and explain missing values and the next step."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident

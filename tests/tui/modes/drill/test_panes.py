@@ -1,7 +1,5 @@
 """The drill panes, rendered from real records: layout, contents, and not revealing the incident."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

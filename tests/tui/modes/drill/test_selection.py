@@ -1,7 +1,5 @@
 """The selected log line survives changes of the list, and dialogs that ask for a judgement preselect nothing."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The run screen and the records overlay in the running app."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Time scaling and warnings on an overloaded machine."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The incident controller: selection, run requests, commands and error messages."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from pathlib import Path

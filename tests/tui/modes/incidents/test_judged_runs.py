@@ -1,7 +1,5 @@
 """Keys pressed between a run's verdict and the end of its shutdown."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

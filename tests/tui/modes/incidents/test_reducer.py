@@ -1,7 +1,5 @@
 """Automatic selection of a setting when runs start and end."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.tui.builders import ui_state

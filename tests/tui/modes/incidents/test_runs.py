@@ -1,7 +1,5 @@
 """`IncidentRuns` with real and fake runners: scheduling, commands, cancellation and errors."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Changing an incident's settings, live or for the next run."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.tui.golden.recorded_runs import incidents_at

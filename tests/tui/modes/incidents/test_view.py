@@ -1,7 +1,5 @@
 """`IncidentView`: comparable pairs, and the settings and seed of the next run."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Notifications for a manual run that waits for input."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

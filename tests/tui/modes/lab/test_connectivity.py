@@ -1,7 +1,5 @@
 """Leaders, quorums and reachability."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.telemetry.fold import fold

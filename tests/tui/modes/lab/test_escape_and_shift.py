@@ -1,7 +1,5 @@
 """`esc` goes up one level from every screen, and `w` and `i` say what they did and name `W` and `I`."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.events import CommandDone

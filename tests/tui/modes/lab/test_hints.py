@@ -1,7 +1,5 @@
 """Follows every key that the narrator, the status row and the footer offer, in generated states of a supervisor."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import re

@@ -1,7 +1,5 @@
 """The replay keys: play, pause, step, seek and search."""
 
-from __future__ import annotations
-
 from cluster.core.types import SECOND
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.replay.outline import SearchMatches

@@ -1,7 +1,5 @@
 """Previews and confirmation dialogs name the nodes that the supervisor will target."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

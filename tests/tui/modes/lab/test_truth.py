@@ -4,8 +4,6 @@ The claims are read from the words on the screen. The ground truth comes from th
 from telemetry.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 

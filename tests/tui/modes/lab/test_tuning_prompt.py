@@ -1,7 +1,5 @@
 """The keys of the Phi screen, the tuning prompt, and the parts of the dashboard that follow a tuning."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry import events as e

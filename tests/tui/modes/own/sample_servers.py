@@ -1,7 +1,5 @@
 """Builds the events of a lab of servers, as the supervisor and the router would report them."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan, LinkFault

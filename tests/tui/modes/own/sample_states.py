@@ -1,7 +1,5 @@
 """Sample labs whose nodes report state, or spread a broadcast value."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND

@@ -1,7 +1,5 @@
 """The dashboard for user-supplied nodes against a fake session: keys, commands and the timeline."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager
 

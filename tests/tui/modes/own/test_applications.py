@@ -1,7 +1,5 @@
 """The dashboard of an application."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec.structs import replace

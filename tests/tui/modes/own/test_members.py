@@ -1,7 +1,5 @@
 """The suspicions of servers: their labels, the matrix, expectations, the report and the W key."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

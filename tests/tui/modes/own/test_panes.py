@@ -1,7 +1,5 @@
 """The panes of the Live screen for user-supplied nodes."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry import events as e

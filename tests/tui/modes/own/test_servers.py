@@ -1,7 +1,5 @@
 """The dashboard for a server file: its panes, and its keys against a fake session."""
 
-from __future__ import annotations
-
 import re
 from contextlib import asynccontextmanager
 

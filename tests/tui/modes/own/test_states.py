@@ -1,7 +1,5 @@
 """The screens that show the state, the suspects and the messages of user-supplied nodes."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

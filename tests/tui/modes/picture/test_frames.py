@@ -1,7 +1,5 @@
 """Compares what the moving picture draws with a rerun that observes the simulated nodes directly."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from itertools import pairwise, permutations, product

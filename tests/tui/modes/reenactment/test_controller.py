@@ -1,7 +1,5 @@
 """Keys I and S, in the replay of a short run. `tests/e2e/test_dashboard.py` presses them in a real lab."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import signal

@@ -1,7 +1,5 @@
 """Help entries: which keys each screen lists, and how the search ranks them."""
 
-from __future__ import annotations
-
 from itertools import groupby
 
 import pytest

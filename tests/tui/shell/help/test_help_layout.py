@@ -1,7 +1,5 @@
 """Layout of the help screen, and the legend of every screen."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

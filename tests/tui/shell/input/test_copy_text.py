@@ -1,7 +1,5 @@
 """The full text that is copied for each kind of row."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """Copying to the clipboard and to a file, and the toast that reports it."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

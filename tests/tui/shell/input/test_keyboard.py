@@ -1,7 +1,5 @@
 """Dispatch of screen keys and unbound keys."""
 
-from __future__ import annotations
-
 from tests.tui.builders import SCREENS
 from tests.tui.modes.lab.test_controller import Bench
 

@@ -1,7 +1,5 @@
 """A key of a non-Latin layout gets a hint, except in a text field."""
 
-from __future__ import annotations
-
 import pytest
 from textual import events
 

@@ -1,7 +1,5 @@
 """The effect of each key on a prompt line."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 

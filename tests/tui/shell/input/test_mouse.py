@@ -1,7 +1,5 @@
 """Clicks on the tabs of the title bar."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

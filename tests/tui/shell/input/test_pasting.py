@@ -1,7 +1,5 @@
 """Every text field inserts a paste in full or rejects it with a message, and a paste never acts as a key."""
 
-from __future__ import annotations
-
 import pytest
 from textual import events
 

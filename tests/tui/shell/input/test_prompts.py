@@ -1,7 +1,5 @@
 """Prompts: the command line with completion and history, menus, and the filter."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tui.modes.lab.test_controller import Bench

@@ -1,7 +1,5 @@
 """Throttled panes update less often, but always reach the latest state."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Painting has no side effects on the store."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.view import EMPTY

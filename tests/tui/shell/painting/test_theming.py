@@ -1,7 +1,5 @@
 """The theme follows the terminal's background until the user chooses one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

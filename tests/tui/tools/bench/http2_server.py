@@ -1,7 +1,5 @@
 """A minimal HTTP/2 server that records protocol violations. Every third call gets no response message."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from typing import cast

@@ -1,7 +1,5 @@
 """The checker benchmark and its generated histories."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """`bench detect`: its shortcut agrees with the real failure detector, and its report with its measurements."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections import Counter

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from cluster.core.types import MS
 from cluster.telemetry.events import FaultBegan, RoleReported
 from tui.tools.bench.suites import failover

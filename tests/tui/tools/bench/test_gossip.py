@@ -1,7 +1,5 @@
 """`bench gossip`: the epidemic model, and the measurements on simulated and real nodes."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

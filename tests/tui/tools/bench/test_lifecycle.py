@@ -1,7 +1,5 @@
 """`bench lifecycle` measures real processes."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

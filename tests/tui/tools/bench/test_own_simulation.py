@@ -1,7 +1,5 @@
 """The simulation part of `bench own`."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import SECOND

@@ -1,7 +1,5 @@
 """The proxy parts of `bench own`: its arithmetic, its labs, and its behavior without etcd."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

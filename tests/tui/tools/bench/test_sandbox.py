@@ -1,7 +1,5 @@
 """Server processes and their directory are cleaned up, even if the benchmark is killed."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from tui.tools.bench.screen import INCOMPLETE_ESCAPE_CHARS_MAX, Screen

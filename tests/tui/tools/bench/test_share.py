@@ -1,7 +1,5 @@
 """`bench share`: its report, and a short real run."""
 
-from __future__ import annotations
-
 import pytest
 
 from tui.tools.bench.suites.share import Cost, Delivery, MirrorResults, _measure_mirror, build_report

@@ -1,7 +1,5 @@
 """The simulator benchmark: message counts, the report, and rejection of failed runs."""
 
-from __future__ import annotations
-
 import json
 
 import msgspec

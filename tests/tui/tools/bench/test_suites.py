@@ -1,7 +1,5 @@
 """The command line of every benchmark, and the report of the dashboard benchmark."""
 
-from __future__ import annotations
-
 import importlib
 import json
 

@@ -1,7 +1,5 @@
 """Recording terminal output and rendering it as a GIF."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Capturing the dashboard for a fixed view."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tui import sample_raft_gossip as sample

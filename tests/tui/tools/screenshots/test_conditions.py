@@ -1,7 +1,5 @@
 """The conditions that select when a screenshot is taken."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """SVG and PNG export."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

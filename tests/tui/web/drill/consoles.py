@@ -1,7 +1,5 @@
 """Drives a browser console directly, without a connection."""
 
-from __future__ import annotations
-
 from scenarios.drill.engine.team import Member
 from tests.tui.web.drill.stepped import SteppedDrill
 from tui.terminal.key_names import key_name

@@ -1,7 +1,5 @@
 """Runs `faultline drill --share` as a process without a terminal."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -1,7 +1,5 @@
 """A team drill whose batches replay recorded logs, start no processes, and end when the test says so."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable

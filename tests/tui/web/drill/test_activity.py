@@ -1,7 +1,5 @@
 """The activity list of a team drill."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.drill.engine.log import REPEAT_LABEL

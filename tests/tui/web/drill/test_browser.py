@@ -3,8 +3,6 @@
 Set FAULTLINE_SCREENSHOTS to a directory to keep a screenshot of each step.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """A drill that is ended early is saved, and shows its debrief on request."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from scenarios.drill.report.history import load_all

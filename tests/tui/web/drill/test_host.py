@@ -1,7 +1,5 @@
 """The host's side of `drill --share`: options, the text prompt, and the process's lifetime."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

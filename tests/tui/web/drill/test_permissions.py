@@ -1,7 +1,5 @@
 """Each role's keys and commands, by enumeration: nothing outside the role changes the drill or touches the host."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import string

@@ -1,7 +1,5 @@
 """Replying to the stakeholder and rolling back a release, in the consoles of a team drill."""
 
-from __future__ import annotations
-
 from tests.tui.web.drill.consoles import open_console, press, text_of
 from tests.tui.web.drill.stepped import ANN, BOB, SteppedDrill
 

@@ -1,7 +1,5 @@
 """The layout of a browser console: it fills every size, and shows the same panes as the terminal console."""
 
-from __future__ import annotations
-
 import pytest
 from rich.cells import cell_len
 

@@ -1,7 +1,5 @@
 """A team drill over real connections: separate consoles, shared actions, secrecy, downloads and revocation."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path

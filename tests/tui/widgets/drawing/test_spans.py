@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from tui.widgets.drawing.spans import (

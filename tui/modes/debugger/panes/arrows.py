@@ -1,7 +1,5 @@
 """A buffer for drawing one line of the debugger's sequence diagram: arrows, and each node's vertical lifeline."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 

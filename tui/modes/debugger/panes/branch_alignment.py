@@ -1,7 +1,5 @@
 """Aligns the diagram rows of two branches for a side-by-side comparison."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from cluster.debugger.diagrams.diagram_rows import FOLD, LOCAL_EVENT, ROW_SPAN_MAX_US, DiagramRow

@@ -4,8 +4,6 @@ A *causal chain* is a list of `Reason` records: the selected event, then what le
 because it received votes, because it started an election.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from itertools import islice

@@ -3,8 +3,6 @@
 The commit index is shown with its term, because logs can hold entries of different terms at the same index.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.core.types import NodeId

@@ -11,8 +11,6 @@ A `DiagramRow` is the content of one row. Drawing it gives a `Row`.
 In a *comparison*, two branches are drawn in adjacent panes. This pane then shows the branch that was created first.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The introduction to a re-enactment: how well the simulation matches the live run, and what to press next."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, Span, UiState

@@ -4,8 +4,6 @@ Each `*_labels` function returns alternative wordings of one label, longest firs
 The diagram shows the first one that fits.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache

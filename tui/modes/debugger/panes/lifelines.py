@@ -4,8 +4,6 @@ Each column has a heading, such as `n1 ★ term 2`, above its lifeline. The life
 so that colour is not needed: it is thick for a leader and dashed for a candidate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import lru_cache
 

@@ -5,8 +5,6 @@
 - For a row that summarizes many repetitive messages, such as heartbeats: message counts by kind.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.raft.messages import RequestVoteResponse

@@ -4,8 +4,6 @@ For example: "n1 sends a heartbeat to n2. Heartbeats reset election timers." The
 trace. The second describes the protocol, and must be true of every run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Final

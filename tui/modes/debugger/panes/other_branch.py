@@ -1,7 +1,5 @@
 """The debugger's second message diagram, for comparing two branches side by side. It shows the newer branch."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.panes import branch_alignment, diagram
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState

@@ -1,7 +1,5 @@
 """The state behind the answer in the WHY pane, such as φ at a suspicion, for the top of the MESSAGE pane."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from cluster.debugger.answers.claims import Claim, InputHandled

@@ -6,8 +6,6 @@ When the user expands a fold, its inner rows replace it. The result is the list 
 index in this module refers.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable
 from functools import lru_cache

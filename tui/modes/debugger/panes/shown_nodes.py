@@ -7,8 +7,6 @@ Columns are sorted by node number, or grouped by the sides of a network partitio
 shows that n1 and n3 are cut off from n2 and n4.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The debugger's status line: the selected message, the search pattern and the names of the branches."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, Span, UiState

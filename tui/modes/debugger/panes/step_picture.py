@@ -1,7 +1,5 @@
 """Draws one of the dashboard's pictures as of the debugger's selected step."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.detect.events import VerdictChanged

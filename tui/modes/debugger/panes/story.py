@@ -1,7 +1,5 @@
 """The STORY pane, which takes the place of WHY. It shows the story of the current branch's failure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tui.modes.debugger.panes.selection import debugger_state

@@ -3,8 +3,6 @@
 During a search, it marks the matches instead of the faults.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from itertools import dropwhile, pairwise
 from math import ceil

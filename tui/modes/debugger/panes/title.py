@@ -1,7 +1,5 @@
 """The debugger's title bar: the name of the run, the selected step and the current branch."""
 
-from __future__ import annotations
-
 from cluster.debugger.answers.descriptions import format_seconds
 from cluster.debugger.traces.participants import is_node
 from tui.modes.debugger.panes import selection

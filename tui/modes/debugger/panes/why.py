@@ -5,8 +5,6 @@ command, with one entry per output line. An entry wraps over several screen line
 on one entry.
 """
 
-from __future__ import annotations
-
 from cluster.debugger.diagrams.diagram_rows import FOLD, is_first_start, is_violation_row
 from tui.modes.debugger.panes import causality, selection, story
 from tui.modes.debugger.view import DebugView

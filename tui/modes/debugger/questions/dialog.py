@@ -1,7 +1,5 @@
 """The state and the actions of the dialog that `I` opens: first a menu, then the progress, then the answer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

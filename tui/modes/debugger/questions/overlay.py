@@ -1,7 +1,5 @@
 """Draws a `QuestionDialog` over the debugger's screen, and passes it the keys."""
 
-from __future__ import annotations
-
 from textual import events
 
 from cluster.sim.questions.answer import DIFFERS_FROM_LIVE, Answer

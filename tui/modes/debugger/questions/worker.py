@@ -4,8 +4,6 @@ All reruns share the run up to the fork, which can be much longer than the rest.
 and then copies itself with `os.fork` for each rerun. The UI process cannot do so, because it has threads.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import subprocess

@@ -4,8 +4,6 @@ The audience can see the agenda, so it shows only each incident's headline. Name
 to the questions that the demo asks the audience.
 """
 
-from __future__ import annotations
-
 from cluster.text.durations import format_minutes
 from tui.modes.demo.state import DemoState
 from tui.state import Row, Span

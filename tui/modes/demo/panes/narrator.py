@@ -3,8 +3,6 @@
 The text is based on the run's actual records and verdict, so an inconclusive run is reported as inconclusive.
 """
 
-from __future__ import annotations
-
 import re
 
 from scenarios.records.outcome import variant_name

@@ -3,8 +3,6 @@
 All content comes from the incident spec and from real runs. When space is short, blank lines are dropped before text.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from scenarios.spec.questions import FIX_QUESTION, Answer, letter_of

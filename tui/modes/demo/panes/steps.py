@@ -3,8 +3,6 @@
 If the demo replays a recorded run, the indicator also shows a label such as "recorded 23 Dec 09:12".
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import PurePath
 

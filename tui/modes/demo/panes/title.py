@@ -3,8 +3,6 @@
 The incident's name would give away what goes wrong, so it stays hidden until the audience has seen the failing run.
 """
 
-from __future__ import annotations
-
 from cluster.text.durations import format_minutes
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import IncidentView

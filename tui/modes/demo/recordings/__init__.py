@@ -4,8 +4,6 @@ Each ZIP file in this folder holds the directory of one real run, and is named a
 `python -m tests.tui.modes.demo.shipped_runs RUNS_DIR SLUG` after `faultline demo SLUG --rehearse`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ALERTS pane of the on-call console. Its heading has the main alert; questions, hints and other alerts follow."""
 
-from __future__ import annotations
-
 from itertools import chain
 
 from scenarios.drill.trainee.observations import AlertState

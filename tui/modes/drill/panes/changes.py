@@ -4,8 +4,6 @@ A *release* is a simulated deployment that changes a setting. It may or may not 
 change by others has a number, which also marks its time below the charts.
 """
 
-from __future__ import annotations
-
 from itertools import cycle
 
 from cluster.text.durations import format_minutes

@@ -1,7 +1,5 @@
 """Draws bar charts, marks and time labels that share a time axis. Times are seconds since the drill started."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import ceil
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Invariant: a tick means that the trainee has taken the step, never that the answer is correct.
 """
 
-from __future__ import annotations
-
 from tui.modes.drill.view import PINS_MIN, DrillView
 from tui.state import Row, Span
 from tui.widgets.drawing.spans import width_of

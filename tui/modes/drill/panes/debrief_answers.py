@@ -1,7 +1,5 @@
 """The bar below the debrief's title: whether the service recovered, the diagnosis was right, and the repair held."""
 
-from __future__ import annotations
-
 from tui.modes.drill.panes.review import TONE_GLYPHS
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState

@@ -1,7 +1,5 @@
 """The summary line on the debrief: the outcome, and the keys to press next."""
 
-from __future__ import annotations
-
 from cluster.text.phrases import format_count
 from tui.modes.drill.debrief_view import Debrief
 from tui.modes.drill.view import DrillView

@@ -9,8 +9,6 @@ order. The trainee may add a free-text *summary*, and pin log lines as evidence.
 Invariant: a dialog never reveals whether a diagnosis is correct or whether a mitigation will work.
 """
 
-from __future__ import annotations
-
 from scenarios.drill.trainee.overview import SEVERITIES
 from scenarios.drill.trainee.trends import BatchState
 from tui.modes.drill.panes import pins, service

@@ -1,7 +1,5 @@
 """The LOG pane's first view: one row for each kind of line in the whole drill, with its count and its latest text."""
 
-from __future__ import annotations
-
 from cluster.telemetry.queries.memoize import memoize_last
 from cluster.text.durations import format_minutes
 from scenarios.drill.trainee.log_groups import LogGroup, merge_groups

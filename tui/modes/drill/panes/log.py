@@ -6,8 +6,6 @@ A log line's *origin* is its service and process, such as `payment-worker[w1]`. 
 file and line number, such as `4:ledger/payd:12`. A long *line* wraps over several screen *rows*.
 """
 
-from __future__ import annotations
-
 import operator
 import re
 from bisect import bisect

@@ -4,8 +4,6 @@ A tall pane also has a table of log event counts, with a column for each batch a
 logs, such as "payd charged". The events whose counts deviate most from the baseline come first.
 """
 
-from __future__ import annotations
-
 from math import ceil
 
 from cluster.text.durations import format_minutes

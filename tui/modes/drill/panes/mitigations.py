@@ -8,8 +8,6 @@ In the second part, each setting has a `Rating`, which ranges from fixing the in
 count appears beside the rating, and so does the share of requests served if the setting changes it.
 """
 
-from __future__ import annotations
-
 from scenarios.drill.scoring.rating import Rating
 from tui.modes.drill.debrief_view import Debrief, Mitigation, SettingEffect
 from tui.modes.drill.panes.rendering import visible_rows

@@ -1,7 +1,5 @@
 """The EVIDENCE pane and dialog of the on-call console: the log lines that the trainee has pinned."""
 
-from __future__ import annotations
-
 from scenarios.drill.trainee.log_lines import LineId
 from tui.modes.drill.panes.rendering import render_heading
 from tui.modes.drill.view import DrillView

@@ -8,8 +8,6 @@
 A component that has no calls, or for whose card there is no room, is a *chip* at the side. A low pane has only chips.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Helpers shared by the drill panes: headings, focus and scrolling."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from tui.modes.drill.state import CONSOLE_PANES, DEBRIEF_PANES, DrillState

@@ -1,7 +1,5 @@
 """The debrief's first screen: the cause, the impact over time, the trainee's steps, and what to take away."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

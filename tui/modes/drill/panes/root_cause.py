@@ -4,8 +4,6 @@ It shows the cause, the trainee's answer to the detail question, their pins, the
 the action items.
 """
 
-from __future__ import annotations
-
 from tui.modes.drill.debrief_view import DetailReview
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView

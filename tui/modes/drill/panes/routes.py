@@ -5,8 +5,6 @@
    worker → bank   2/s    2/s     0%   4 ms   4 ms
 """
 
-from __future__ import annotations
-
 from rich.cells import cell_len
 
 from scenarios.drill.trainee.routes import COLUMNS, RouteState

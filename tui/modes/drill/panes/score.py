@@ -1,7 +1,5 @@
 """The SCORE pane, shown after a drill: the total, the points per category, and the reason for every lost point."""
 
-from __future__ import annotations
-
 from scenarios.drill.report.attempt_table import Attempt, format_attempts
 from tui.modes.drill.debrief_view import LostPoints, ScorePart
 from tui.modes.drill.panes.rendering import visible_rows

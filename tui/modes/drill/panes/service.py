@@ -1,7 +1,5 @@
 """The SERVICE dialog of the on-call console: the service's components and their dependencies."""
 
-from __future__ import annotations
-
 from scenarios.drill.trainee.overview import describe_component
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span

@@ -1,7 +1,5 @@
 """The status line at the bottom of the drill screens."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.drill.report.attempt_table import Attempt

@@ -4,8 +4,6 @@ An incident's service is idle between batches. So the bar begins with the age of
 marks those of the running batch with "now".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 

@@ -1,7 +1,5 @@
 """The debrief's TIMELINE pane, which lists all events of the drill."""
 
-from __future__ import annotations
-
 from cluster.text.durations import format_minutes
 from tui.modes.drill.panes.rendering import visible_rows
 from tui.modes.drill.view import DrillView

@@ -4,8 +4,6 @@ It shows the state of the page, the declared severity, the age of the last statu
 the difficulty level.
 """
 
-from __future__ import annotations
-
 from cluster.text.durations import format_minutes
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState

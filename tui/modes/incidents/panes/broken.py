@@ -1,7 +1,5 @@
 """The pane for the broken run. The module `drawings.run_panel` draws it."""
 
-from __future__ import annotations
-
 from tui.modes.incidents.panes.drawings.run_panel import render_panel
 from tui.modes.incidents.state import BROKEN
 from tui.modes.incidents.view import IncidentView

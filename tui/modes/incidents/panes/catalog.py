@@ -4,8 +4,6 @@ A *family* is a group of related incidents. If the latest run ended without a ve
 verdict and shows the error beside it.
 """
 
-from __future__ import annotations
-
 from scenarios.records.outcome import format_incident_number
 from tui.modes.incidents.details import CatalogEntry
 from tui.modes.incidents.panes.run_status import VARIANT_LABELS, VERDICT_STYLES

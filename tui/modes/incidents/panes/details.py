@@ -1,7 +1,5 @@
 """The details pane of the incident catalog: the selected incident's description and settings."""
 
-from __future__ import annotations
-
 from tui.modes.incidents.details import SettingInfo
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState

@@ -16,8 +16,6 @@ Invariants:
 - Prose wraps at a readable width if the height allows it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -6,8 +6,6 @@ longest wording that fits the width. The module also provides the sentence that 
 run.
 """
 
-from __future__ import annotations
-
 import re
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ This module chooses what to narrate, and builds the text for the catalog and the
 describes a run in progress, and `wording.result_text` describes finished runs.
 """
 
-from __future__ import annotations
-
 from scenarios.records.outcome import variant_name
 from tui.modes.incidents.details import IncidentDetails
 from tui.modes.incidents.panes import manual_prompt

@@ -1,7 +1,5 @@
 """The pane that opens the run screen: the picture of the selected run, or of both runs on a wide terminal."""
 
-from __future__ import annotations
-
 from tui.modes.incidents.panes.drawings.picture import SIDE_BY_SIDE_WIDTH_MIN, render_comparison, render_picture
 from tui.modes.incidents.panes.drawings.run_panel import render_panel
 from tui.modes.incidents.state import VARIANTS, IncidentState

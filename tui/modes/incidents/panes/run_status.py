@@ -3,8 +3,6 @@
 A run in progress shows only its elapsed time, never a provisional verdict.
 """
 
-from __future__ import annotations
-
 import re
 from enum import Enum, auto
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A table scrolls only while its pane is zoomed (enlarged to fill the screen). Oth
 The scroll offset, `UiState.scroll`, is the number of rows above the first visible one.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ An arrow (→) marks a value that the user has chosen for the next run. A star (
 used instead of the spec's default.
 """
 
-from __future__ import annotations
-
 from tui.modes.incidents.details import SettingInfo
 from tui.modes.incidents.panes.run_status import CHANGED_MARK, VARIANT_LABELS
 from tui.modes.incidents.setting_values import displayed_values, editable_values

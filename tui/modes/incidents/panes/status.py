@@ -1,7 +1,5 @@
 """The status row above the footer of the incident screens: what the keys act on, and the user's last action."""
 
-from __future__ import annotations
-
 from scenarios.records.outcome import variant_name
 from tui.modes.incidents.panes.run_status import describe_proxy_ends
 from tui.modes.incidents.state import BROKEN, PICTURE_PANE, IncidentState

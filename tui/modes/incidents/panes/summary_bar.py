@@ -4,8 +4,6 @@ In the catalog of incidents, the line lists the main keys. During a run, it show
 with its name above the picture. Afterward, it explains the result where possible.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from scenarios.records.outcome import Outcome

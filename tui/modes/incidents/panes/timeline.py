@@ -11,8 +11,6 @@ reports its progress.
 The runs of the broken and the fixed variant have equally long axes, so that they can be compared.
 """
 
-from __future__ import annotations
-
 from scenarios.watch.ratings import Rating, rate_cell
 from scenarios.watch.run_view import ObservedProcess, RunView
 from tui.modes.incidents.panes.lanes.fault_lanes import render_fault_lanes, render_window_lane

@@ -1,7 +1,5 @@
 """The title row of the incident screens: the incident, the state of its two runs, and the screen tabs."""
 
-from __future__ import annotations
-
 from tui.modes.incidents.panes.run_status import (
     CHANGED_MARK,
     VARIANT_LABELS,

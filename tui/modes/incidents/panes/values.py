@@ -8,8 +8,6 @@ A run is displayed as a table with one row per item, such as an order. A value's
   recovered from the fault, so a green ✓ replaces the ▒.
 """
 
-from __future__ import annotations
-
 from scenarios.spec.view import Column
 from scenarios.spec.view_matching import parse_show
 from scenarios.watch.cells import format_cell

@@ -4,8 +4,6 @@ Coverage conditions are the events that must occur for a run to pass. A violatio
 such as a duplicate charge, and names the correctness rule that was broken.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import chain
 

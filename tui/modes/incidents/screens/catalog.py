@@ -1,7 +1,5 @@
 """The catalog screen: all incidents with their latest verdicts, and the details of the selected one."""
 
-from __future__ import annotations
-
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 

@@ -1,7 +1,5 @@
 """The overlay that shows the raw records, from an incident run's files, that are the evidence for a violation."""
 
-from __future__ import annotations
-
 from tui.shell.mode import View
 from tui.shell.overlays import ROWS_MAX, Overlay
 from tui.shell.painting.painter import Painter

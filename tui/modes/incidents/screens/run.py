@@ -8,8 +8,6 @@ The screen opens with the picture alone. While any other pane has the focus, it 
 A small terminal shows only the focused pane or, in the *stacked* layout, that pane and a second one.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.containers import Horizontal

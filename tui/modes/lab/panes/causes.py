@@ -3,8 +3,6 @@
 Injected faults take precedence over what nodes report. Each function returns "" if no cause is known.
 """
 
-from __future__ import annotations
-
 from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import LinkFault

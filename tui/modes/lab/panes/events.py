@@ -1,7 +1,5 @@
 """The EVENTS pane: the log, newest at the bottom, with similar events grouped."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from cluster.telemetry.reducers.log_lines import display_tag

@@ -3,8 +3,6 @@
 In the lab, the user can *select* one node with the cursor, and *mark* several nodes to act on them together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.commands import Command, Roster, parse, resolve

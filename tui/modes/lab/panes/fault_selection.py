@@ -1,7 +1,5 @@
 """Lists the active and the past faults together, and finds the selected one."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import NodeId

@@ -3,8 +3,6 @@
 Invariant: a hint is shown only if the user may press its key and the lab would accept its command.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

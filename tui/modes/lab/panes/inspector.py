@@ -5,8 +5,6 @@ Invariants:
 - Rows that do not fit are counted, and can be scrolled to.
 """
 
-from __future__ import annotations
-
 import re
 
 from cluster.commands import display_command

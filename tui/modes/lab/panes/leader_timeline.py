@@ -4,8 +4,6 @@ A gap is never rounded away: it takes at least one cell. The timeline is in wall
 the lengths of terms and gaps are in lab time.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import NamedTuple
 

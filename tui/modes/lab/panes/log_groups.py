@@ -11,8 +11,6 @@ A group is *open* while similar lines can still join it. Important events, such 
 Invariant: every input line is counted in exactly one group.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Filters the event log and tracks the selection in it, for the EVENTS and JOURNAL panes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 

@@ -4,8 +4,6 @@ The first matching rule in `RULES` provides the text. Rules describe the observe
 that a command had its intended effect. They take the leader and the quorum from `cluster_status`, as the picture does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Hashable, Sequence
 
 from cluster.commands import display_command

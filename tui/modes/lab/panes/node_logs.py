@@ -4,8 +4,6 @@ The built-in nodes report at different times. Side by side, their reports would 
 and committed entries that no majority has. So a follower's log is adjusted to the time of its leader's report.
 """
 
-from __future__ import annotations
-
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.queries.memoize import memoize_last

@@ -5,8 +5,6 @@ They reuse the dashboard's sentences, with symbols replaced by words, and are ne
 
 # allow-file(prose): converts the symbols in finished text for speech
 
-from __future__ import annotations
-
 import re
 
 from msgspec.structs import replace

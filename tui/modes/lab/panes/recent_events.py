@@ -3,8 +3,6 @@
 Both are too brief to see live, so the description stays on screen for a few seconds.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 If several nodes reported the same event, the label counts them, as in `4 nodes` or `4 servers`.
 """
 
-from __future__ import annotations
-
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.log_groups import LineGroup
 from tui.widgets.drawing.spans import count, join_names

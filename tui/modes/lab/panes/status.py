@@ -4,8 +4,6 @@ Invariant: the row starts with the target of the fault keys, because a pane may 
 it is shortened or left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.telemetry.display.server_names import name_servers

@@ -6,8 +6,6 @@ A row with their number stands for the blocks that are omitted after the first o
 omits effects ends in their number.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache

@@ -5,8 +5,6 @@ Invariants:
 - The data is called safe only if every check passes, and a check has seen a client's operation succeed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rich.cells import cell_len

@@ -3,8 +3,6 @@
 Values of φ are integers in tenths: 85 means φ = 8.5.
 """
 
-from __future__ import annotations
-
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerStatus
 from cluster.telemetry.queries.memoize import memoize_last_per_node

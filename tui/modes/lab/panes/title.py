@@ -3,8 +3,6 @@
 The row consists of parts, such as the clock. If a part does not fit, it is dropped along with all less important parts.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.commands.verbs.lab_time import pace_text

@@ -4,8 +4,6 @@ Every explanation is computed from node and supervisor reports. The pane is neve
 cluster.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.core.raft.reasons import VoteReason

@@ -1,7 +1,5 @@
 """`LabScreen`: the base class of the lab screens, which supplies the rows above and below their panes."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from textual.app import ComposeResult

@@ -1,7 +1,5 @@
 """The Phi screen: the picture of one failure detector, the chart of all four, or what φ has learned."""
 
-from __future__ import annotations
-
 from tui.modes.lab.screens.base import OnePaneScreen
 from tui.shell.painting.painter import Pane
 from tui.state import Row, Span, UiState

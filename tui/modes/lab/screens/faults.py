@@ -1,7 +1,5 @@
 """The Faults screen: the timeline of the faults, and the journal (the full event log)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from textual.app import ComposeResult

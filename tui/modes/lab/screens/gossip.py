@@ -1,7 +1,5 @@
 """The Gossip screen: the picture of a rumor's spread, or the lag matrix if that has the focus."""
 
-from __future__ import annotations
-
 from tui.modes.lab.screens.base import OnePaneScreen
 from tui.shell.painting.painter import Pane
 

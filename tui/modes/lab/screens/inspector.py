@@ -1,7 +1,5 @@
 """The overlay with the details of the selected node."""
 
-from __future__ import annotations
-
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.modes.lab.panes.status import render_target
 from tui.modes.lab.state import LabState

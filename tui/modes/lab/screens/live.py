@@ -4,8 +4,6 @@ The screen has two pages, and shows the one with the focused pane. The first has
 its spare room to tables. The second has only tables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import ClassVar
 

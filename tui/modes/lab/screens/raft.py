@@ -1,7 +1,5 @@
 """The Raft screen: the logs and the history of leaders, and a second page with the details."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The CHECKER pane: the verdict, the status of each check, the witness of a violation, and the client operations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.reports.unchecked import describe_unchecked, find_unchecked, list_pending_checks

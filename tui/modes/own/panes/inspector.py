@@ -1,7 +1,5 @@
 """The inspector overlay: facts about the selected node or server, and its newest log lines."""
 
-from __future__ import annotations
-
 from cluster.telemetry.event_types.reported_state import ReportedState
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls

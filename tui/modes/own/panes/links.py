@@ -4,8 +4,6 @@ A *link* is one direction of traffic between two endpoints, such as n1 → n2. T
 there is room. Otherwise it lists them, starting with the most disturbed ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

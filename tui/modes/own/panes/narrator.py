@@ -3,8 +3,6 @@
 For example: "Down: n2." and "Select n2 and press r to restart it."
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

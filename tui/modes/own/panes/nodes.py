@@ -1,7 +1,5 @@
 """The NODES or SERVERS pane: each one's state and resource usage, and its queues or its client address."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The summary bar for user-supplied nodes and servers: the lab's four answers, and any intercepted messages."""
 
-from __future__ import annotations
-
 from cluster.reports.unchecked import list_pending_checks
 from cluster.telemetry.event_types.traffic import PHASE_FINISHING
 from cluster.telemetry.view import ClusterView

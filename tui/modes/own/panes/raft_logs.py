@@ -1,7 +1,5 @@
 """The built-in lab's RAFT LOGS pane, for the state that the nodes report."""
 
-from __future__ import annotations
-
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.raft import logs
 from tui.modes.own.node_states import with_node_states

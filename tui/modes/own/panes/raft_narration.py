@@ -1,7 +1,5 @@
 """The sentence of the Raft screen, for the logs that the nodes report."""
 
-from __future__ import annotations
-
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.node_logs import compare_node_logs

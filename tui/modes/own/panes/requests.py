@@ -1,7 +1,5 @@
 """The REQUESTS pane: the aimed faults, and one row for each shape of request, with its latest example and counts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.commands import display_command

@@ -3,8 +3,6 @@
 It has no expected curve, because the protocol is unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.types import SECOND, NodeId

@@ -1,7 +1,5 @@
 """The STDERR pane: the newest stderr lines of the selected node that match the filter."""
 
-from __future__ import annotations
-
 from cluster.core.types import Micros
 from cluster.telemetry.event_types.traffic import StderrLine
 from cluster.telemetry.view import ClusterView

@@ -1,7 +1,5 @@
 """The built-in lab's suspicion matrix, for the peers that nodes or servers report as suspects."""
 
-from __future__ import annotations
-
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.live import phi
 from tui.modes.own.node_states import with_node_states

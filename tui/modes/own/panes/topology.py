@@ -1,7 +1,5 @@
 """The cluster picture of user-supplied nodes and servers. It claims no quorum, because their protocol is unknown."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.types import NodeId

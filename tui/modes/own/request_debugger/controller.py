@@ -1,7 +1,5 @@
 """Handles the keys of an application's debugger. While packets are shown, they act as for any servers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.debugger.answers.violations import list_violations

@@ -1,7 +1,5 @@
 """Registers the screen, panes, keys and help of an application's debugger."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tui.modes.debugger.keys import unavailable_actions

@@ -1,7 +1,5 @@
 """`RequestNavigator`: moves the selection among an application's requests, or else among its packets."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from msgspec.structs import replace

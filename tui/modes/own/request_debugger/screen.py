@@ -1,7 +1,5 @@
 """The layout of an application's debugger. Even a small terminal shows the picture together with the selection."""
 
-from __future__ import annotations
-
 from cluster.telemetry.replay.outline import PlaybackProgress
 from cluster.text.plaintext import mask_controls
 from tui.modes.debugger.panes.selection import debugger_state

@@ -1,7 +1,5 @@
 """The UI state of an application's debugger, and the rows that it selects."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The Live screen for user-supplied nodes: its tables show the nodes, links, checks and stderr."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from cluster.telemetry.replay.outline import PlaybackProgress

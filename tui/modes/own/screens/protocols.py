@@ -1,7 +1,5 @@
 """The Raft, Gossip and Messages screens for user-supplied nodes."""
 
-from __future__ import annotations
-
 from textual.app import ComposeResult
 from textual.containers import Horizontal
 

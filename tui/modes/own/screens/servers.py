@@ -4,8 +4,6 @@ Each class extends the corresponding screen for the built-in Raft cluster or for
 It shows server names (etcd1) instead of node IDs (n1).
 """
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from msgspec.structs import replace

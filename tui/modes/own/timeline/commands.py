@@ -4,8 +4,6 @@ A line is either a command or a query. A command, such as `drop`, acts on the la
 the trace. The parameter `branch` holds the trace that the timeline shows.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

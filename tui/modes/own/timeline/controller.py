@@ -4,8 +4,6 @@ The navigation keys are inherited from the debugger. This module adds the keys t
 user can hold all messages of one type, and then deliver, drop, delay or edit each one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -4,8 +4,6 @@ The timeline reuses the debugger's navigation keys, and adds *interception* keys
 message back from its receiver, and then deliver, drop, delay, duplicate or edit it.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tui.modes.debugger import keys as debugger_keys

@@ -6,8 +6,6 @@ An `ObservedRun` turns the lab's events into the trace that the timeline draws, 
 In a running lab, waiting messages are drawn below the trace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The timeline tab of a lab of user-supplied nodes, which shows the messages between the nodes."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.debugger.debugger import WriteFile

@@ -1,7 +1,5 @@
 """Draws each observer's failure detector as two gauges: the peer's silence, and the φ that results from it."""
 
-from __future__ import annotations
-
 from cluster.core.types import MS
 from cluster.debugger.detector.state import is_suspected, silence_limit_us
 from cluster.debugger.picture.frames import Frame

@@ -1,7 +1,5 @@
 """The rule of the moving picture that explains its symbols, counts lost messages, and says what is not drawn."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.debugger.picture.emphasis import Emphasis

@@ -1,7 +1,5 @@
 """Draws each node's log in the column below its card. A row has the same index in every log."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from rich.cells import cell_len, set_cell_size

@@ -1,7 +1,5 @@
 """The caption of an instant replay."""
 
-from __future__ import annotations
-
 from tui.modes.picture.view import PictureView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit

@@ -1,7 +1,5 @@
 """Describes the nodes of a frame as the cards of the cluster picture."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.raft.state import STOPPED_TIMER_US

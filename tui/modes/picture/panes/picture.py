@@ -3,8 +3,6 @@
 Nodes that are too many for cards become *tiles*, which have only a glyph and a name. A rumor then gets a tree.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import combinations

@@ -1,7 +1,5 @@
 """The part of a title row that shows whether a film is playing, and how much of it has been shown."""
 
-from __future__ import annotations
-
 from tui.modes.picture.view import PictureView
 from tui.state import Line, Span
 

@@ -1,7 +1,5 @@
 """The words around the moving picture: the summary above it, and the list of events."""
 
-from __future__ import annotations
-
 import re
 
 from rich.cells import cell_len

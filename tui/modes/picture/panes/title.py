@@ -1,7 +1,5 @@
 """The title row of an instant replay."""
 
-from __future__ import annotations
-
 from tui.modes.picture.panes.progress import render_progress
 from tui.modes.picture.view import PictureView
 from tui.state import Row, Span, UiState

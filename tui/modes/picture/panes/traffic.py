@@ -1,7 +1,5 @@
 """Describes the links and the messages of a frame for the cluster picture."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from cluster.core.raft.messages import AppendEntries

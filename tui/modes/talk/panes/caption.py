@@ -1,7 +1,5 @@
 """The text below a talk's stage: the caption, the question, the selected message, or what went wrong."""
 
-from __future__ import annotations
-
 from cluster.debugger.answers.descriptions import describe_message_fields
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.raft.descriptions import describe_entry

@@ -1,7 +1,5 @@
 """The main pane of a talk: the moving picture, one of the lab's panes, or the list of parts."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.debugger.picture.clip import Flight

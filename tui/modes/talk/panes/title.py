@@ -1,7 +1,5 @@
 """The title row of a talk: its part, the playback, the step and the elapsed time."""
 
-from __future__ import annotations
-
 from cluster.text.durations import format_minutes
 from tui.modes.picture.panes.progress import render_progress
 from tui.modes.talk.view import TalkView

@@ -1,7 +1,5 @@
 """Benchmarks the installed etcd with its default settings, as a baseline for comparison with faultline's own store."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Sequence

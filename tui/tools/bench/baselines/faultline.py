@@ -1,7 +1,5 @@
 """faultline's adapter for the throughput benchmark: real nodes without a supervisor, with telemetry discarded."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import sys

@@ -9,8 +9,6 @@ advance, and parses responses only far enough to detect the end of a call (RFC 9
 Invariant: a call waits until it fits in the server's connection-level flow-control window.
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 import time

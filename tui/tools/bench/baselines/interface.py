@@ -7,8 +7,6 @@ Invariants:
   not mistaken for the system's limit.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 from typing import Final, Protocol

@@ -1,7 +1,5 @@
 """Measures throughput, latency and CPU time for `bench raft`, when the load generator runs in this process."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

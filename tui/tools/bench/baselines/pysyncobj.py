@@ -6,8 +6,6 @@ process. Its log is in memory, with no fsync.
 Two configurations are measured: the defaults, and one with 1 ms timer intervals, which is faster at low concurrency.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib.util
 import json

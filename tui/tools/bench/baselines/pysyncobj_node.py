@@ -8,8 +8,6 @@ The benchmark sends requests as JSON lines on standard input, and reads the resp
   `{"warm": true}` after the warm-up, `{"over": true}` after the measurement, and then the results.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import sys

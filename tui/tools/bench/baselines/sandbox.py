@@ -6,8 +6,6 @@ Invariants:
   removes it.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

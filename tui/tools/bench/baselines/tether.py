@@ -3,8 +3,6 @@
 The command replaces this process, so the parent sees the command's own PID, pipes and exit status.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

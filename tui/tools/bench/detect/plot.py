@@ -3,8 +3,6 @@
 Each point is one setting of a failure detector, marked with that detector's letter.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import floor, log, log10
 from typing import Final

@@ -8,8 +8,6 @@ heartbeat intervals. Those statistics are the same for every detector and thresh
 once, with its statistics, and then tested against each policy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ The settings are the thresholds of the φ (phi accrual) detectors and the timeou
 evaluated on the heartbeats of one simulated trial (see `silences`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import msgspec

@@ -10,8 +10,6 @@ is one simulation under one *condition*, such as 10% message loss. It has three 
 Durations are given in *rounds*. A round is one gossip interval.
 """
 
-from __future__ import annotations
-
 from math import ceil
 from typing import Final, NamedTuple
 

@@ -3,8 +3,6 @@
 It drives a lab with the `tune`, `loss` and `rumor` commands. The `results` module has the result types.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ peers per gossip interval. A *trial* times one rumor in that configuration. Time
 intervals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from statistics import fmean
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 The `results` module has the result types.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from typing import Final

@@ -3,8 +3,6 @@
 Each measurement is one whole command on one core, with its start, its programs, its repro and its pages.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

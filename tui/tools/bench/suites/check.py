@@ -8,8 +8,6 @@ are median CPU times over the rounds; parsing is timed separately.
 Each of these is checked once in a subprocess, and timed by the wall clock.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import sys

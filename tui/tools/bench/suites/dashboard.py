@@ -8,8 +8,6 @@ and "time" keys move through the message timeline of `debug --live` (measured wi
 
 # allow-file(prose): drives the real screen as a test does, and fails if a label changes
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Iterator

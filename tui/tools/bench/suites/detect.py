@@ -5,8 +5,6 @@ pauses, packet loss and jitter. Evaluates every detector and threshold on the sa
 command for the fastest setting that had no false positives.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

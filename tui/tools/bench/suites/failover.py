@@ -6,8 +6,6 @@ Each trial starts with all nodes up and all followers caught up. The simulator r
 election timeout ranges.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator, Sequence

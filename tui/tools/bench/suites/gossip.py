@@ -4,8 +4,6 @@ Runs on real processes and in simulation, for each cluster size, fan-out and los
 simple epidemic model. A round is one gossip interval. Bytes include all gossip traffic while the rumor spreads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import resource
 from collections.abc import Sequence

@@ -5,8 +5,6 @@ exited. Node exit is the time that a node takes to exit by itself once its contr
 paused node and a partition.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

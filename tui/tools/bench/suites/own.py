@@ -9,8 +9,6 @@ The benchmark also compares a client's connection with and without faultline's p
 a direct cluster with one that has proxies between its members, private networks, or disk faults enabled but idle.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -5,8 +5,6 @@ and measures each concurrency level. Results are medians over the rounds; ratios
 CPU and load generator CPU are reported separately, except for PySyncObj, whose load generator runs inside the leader.
 """
 
-from __future__ import annotations
-
 import asyncio
 import statistics
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ also trigger faults, and with those schedules while the Raft nodes report their 
 excludes shrinking. A full run takes about 20 CPU minutes.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import sys

@@ -7,8 +7,6 @@ those of the UI process, which contains the server.
 The drill part runs `faultline drill --share` with eight simulated responders, who search and scroll without a break.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib.util
 import re

@@ -4,8 +4,6 @@ Each seed is one `faultline sim` command, whose time includes its start, its nod
 Sentinel, the tutorial's Raft, and the planted bugs of `bench search`. A full run takes about 15 CPU minutes.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import statistics

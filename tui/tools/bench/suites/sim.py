@@ -8,8 +8,6 @@ counted. Times are median CPU times over the rounds. Each workload must produce 
 
 # allow-file(prose): looks up the rows of its own table, and fails if a label changes
 
-from __future__ import annotations
-
 import statistics
 import time
 

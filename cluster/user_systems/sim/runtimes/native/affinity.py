@@ -3,8 +3,6 @@
 Only one of them runs at a time. Waking the next on another, idle CPU makes a run about 40% slower.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

@@ -1,7 +1,5 @@
 """Compiles the native runtime into the user's cache on first use, and probes whether it works on this machine."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """`Gdb`: a gdb that is attached to one process of a native node, and driven through pipes."""
 
-from __future__ import annotations
-
 import os
 import re
 import select

@@ -5,8 +5,6 @@ gdb reads the stack of a compiled program. Python and the JVM print their own wh
 
 # allow-file(prose): parses the stack traces of gdb and of language runtimes
 
-from __future__ import annotations
-
 import os
 import re
 import signal

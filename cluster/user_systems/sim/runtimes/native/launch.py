@@ -1,7 +1,5 @@
 """The native runtime as a `Runtime`, for message nodes and for the programs of a server file."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Mapping, Sequence
 

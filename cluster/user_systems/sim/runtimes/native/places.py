@@ -4,8 +4,6 @@ A compiled program's messages have no common form, so these functions go by name
 costs nothing, because its line does not run at that step.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

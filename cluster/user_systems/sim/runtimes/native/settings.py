@@ -3,8 +3,6 @@
 Increase `RUNTIME_VERSION` when a change here or in the C code can change a trace.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import re

@@ -17,8 +17,6 @@ Invariants:
 - A fault whose point never comes begins at the end of the workload, with a note.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Container

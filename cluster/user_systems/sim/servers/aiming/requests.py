@@ -7,8 +7,6 @@ Invariant: each random strike becomes a line such as `at 1.2 crash n2 for 80ms a
 which gives the same run. The line still finds its request after shrinking has moved that a little.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

@@ -7,8 +7,6 @@ If nothing names the leader, a patient run (see `pacing`) holds one server after
 server's role: they either continue on the others, or stop until a failover.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

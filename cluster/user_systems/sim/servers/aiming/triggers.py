@@ -12,8 +12,6 @@ Invariants:
 - A fault whose milestone never comes does not begin, and leaves a note.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """Socket addresses as the native runtime encodes them (see runtime/state.h): a host, and 16 bits for the port."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import cache
 from ipaddress import IPv4Address

@@ -8,8 +8,6 @@ The program's output consists of these packets. DATA is in base64.
     signal PID NUMBER    /FILE PID 0 DATA            full ID                    room ID
 """
 
-from __future__ import annotations
-
 import itertools
 from binascii import a2b_base64, b2a_base64
 from collections.abc import Callable, Iterable

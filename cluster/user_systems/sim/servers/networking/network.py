@@ -1,7 +1,5 @@
 """`Network`: finds the socket behind an address, opens connections to it, and carries datagrams."""
 
-from __future__ import annotations
-
 import errno
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping

@@ -7,8 +7,6 @@ As under Docker Compose, a server's name also resolves, to an address that only 
 both listen on 127.0.0.1:6379, then cache:6379 reaches the first, and so does a probe of `cache` at 127.0.0.1:6379.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import NamedTuple

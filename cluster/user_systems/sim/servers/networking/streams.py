@@ -1,7 +1,5 @@
 """Connects asyncio's streams to the simulated network, for the probes and the built-in clients."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -7,8 +7,6 @@ Invariant: the peer receives a prefix of the sent bytes, in order. After an inco
 except under the `truncate` fault.
 """
 
-from __future__ import annotations
-
 import errno
 from collections import deque
 from collections.abc import Callable

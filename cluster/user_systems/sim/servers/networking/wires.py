@@ -1,7 +1,5 @@
 """`Wires`: decides when a packet arrives, from the latency and the faults of its link."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Explains the outcome of a run of servers: lists its notes, and chooses the hint for a vacuous run."""
 
-from __future__ import annotations
-
 import os
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """`FinalChecks`: reads all data after the faults, and fails the recovery check if no fault excuses a dead cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 

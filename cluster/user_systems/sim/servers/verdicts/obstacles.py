@@ -2,8 +2,6 @@
 
 # allow-file(prose): parses the errors of the simulated programs
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

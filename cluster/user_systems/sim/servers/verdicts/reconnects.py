@@ -3,8 +3,6 @@
 Each attempt takes only a round trip of virtual time, so one second of such a loop can take many to simulate.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Final
 

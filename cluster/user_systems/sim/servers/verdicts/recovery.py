@@ -9,8 +9,6 @@ Writes are probed in the same way, but after all reads, which they would disturb
 has worked before, because a correct server may reject a duplicate.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Guesses why a run of servers proved nothing, and names the next step."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from cluster.core.types import SECOND, Role

@@ -1,7 +1,5 @@
 """`faultline debug` on a repro of a user's program: its recording, stderr beside each step, and branches."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The `pdb` command and `breakpoint()`, with real nodes."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

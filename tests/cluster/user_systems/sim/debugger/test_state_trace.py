@@ -1,7 +1,5 @@
 """The debugger's account of a simulated program's state, checked against the raw events of the run."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """The states that a power loss can leave, after each sequence of file operations."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Crashes inside a step and power loss, with real nodes under the shims."""
 
-from __future__ import annotations
-
 import sys
 import textwrap
 from pathlib import Path

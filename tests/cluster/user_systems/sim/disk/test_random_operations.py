@@ -101,7 +101,7 @@ class Program:
 def test_power_loss_leaves_a_permitted_state(tmp_path, monkeypatch, kind, seeds):
     try:
         os.setxattr(tmp_path, "user.id", b"0")
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         pytest.skip("the temporary directory has no extended attributes")
     loss_count = 0
     for seed in seeds:

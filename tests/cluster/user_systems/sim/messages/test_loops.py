@@ -1,7 +1,5 @@
 """The detection of message loops, on two nodes that run inside the test."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.types import MS, SECOND

@@ -1,7 +1,5 @@
 """With `--ordered`, a real program receives each link's messages in order, under strikes and in the debugger."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

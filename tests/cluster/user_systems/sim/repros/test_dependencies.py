@@ -1,7 +1,5 @@
 """Which changes to the files that servers read can count as a fix."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.server_file.model import Server, ServerFile

@@ -1,7 +1,5 @@
 """Compares the Node.js shim with real Node.js releases. Node.js has no fork server, so every process is fresh."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 

@@ -1,7 +1,5 @@
 """The shims that run in Node.js: the one for JavaScript, and the WASI host for Go."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.errors import UsageError

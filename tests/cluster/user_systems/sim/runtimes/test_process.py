@@ -1,7 +1,5 @@
 """The tick/idle protocol, the errors of a node's process, its cleanup, and the choice of a runtime."""
 
-from __future__ import annotations
-
 import copy
 import os
 import signal

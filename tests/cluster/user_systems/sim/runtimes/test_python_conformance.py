@@ -1,7 +1,5 @@
 """Compares the Python shim with the real interpreter, in an old and a new release."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The Python shim: the virtual times, seeds and thread stalls that a native run cannot confirm."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.user_systems.sim.runtimes.children import stop_fork_servers

@@ -1,7 +1,5 @@
 """Which programs get the native runtime, and the reasons why it can be unavailable."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

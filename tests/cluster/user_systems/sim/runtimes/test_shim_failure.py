@@ -1,7 +1,5 @@
 """What `sim` and `doctor` report about a Python on which the shim cannot start."""
 
-from __future__ import annotations
-
 import platform
 import resource
 import sys

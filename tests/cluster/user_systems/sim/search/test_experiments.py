@@ -1,7 +1,5 @@
 """Experiments on a failing run: which events count as causes, and how the debugger shows and repeats them."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The demo's panes at every step and common terminal sizes, using a recorded pair of runs."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The incident catalog and details panes."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

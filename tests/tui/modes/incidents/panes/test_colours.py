@@ -1,7 +1,5 @@
 """The incident screens never rely on colour alone."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

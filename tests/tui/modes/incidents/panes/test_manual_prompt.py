@@ -1,7 +1,5 @@
 """The two-row prompt of a frozen manual run."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The narrator of the incident screens."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The incident panes, using snapshots of a recorded pair of runs and edge cases."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

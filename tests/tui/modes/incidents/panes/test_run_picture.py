@@ -1,7 +1,5 @@
 """The picture pane of the run screen, and the bars that name its selections."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

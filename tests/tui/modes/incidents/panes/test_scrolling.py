@@ -1,7 +1,5 @@
 """Scrolling of zoomed tables on the run screen."""
 
-from __future__ import annotations
-
 import re
 from itertools import product
 

@@ -1,7 +1,5 @@
 """Sizing of the settings pane."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.catalog import CatalogEntry, list_entries

@@ -1,7 +1,5 @@
 """Row 2 of the run screen: process glyphs and result summaries."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The timeline pane: lane order, marks and labels."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Row 1 of the incident screens."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from tests.tui.golden.recorded_runs import incidents_at

@@ -1,7 +1,5 @@
 """Glyphs and styles that distinguish violations from expected effects of the fault."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.spec.view import Column, View

@@ -1,7 +1,5 @@
 """The verdict pane: violations, conditions and metrics."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.records.outcome import ViolationSummary

@@ -1,7 +1,5 @@
 """Wrapping in the EVENTS pane."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Invariants of the Raft, Gossip, Faults and Phi panes, for all views and sizes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Every lab pane copes with a node that leaves the lab while the history still names it."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.sim.run import run

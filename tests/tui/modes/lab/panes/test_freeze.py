@@ -1,7 +1,5 @@
 """While the lab is frozen, the panes do not change. Only the title, narrator and keys show the freeze."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

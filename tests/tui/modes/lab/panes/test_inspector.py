@@ -1,7 +1,5 @@
 """The inspector: a node's details, peers and events."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan, NodeFault

@@ -1,7 +1,5 @@
 """The LEADERS pane: leader terms and gaps."""
 
-from __future__ import annotations
-
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_raft_gossip as sample

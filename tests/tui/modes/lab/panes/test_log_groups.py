@@ -1,7 +1,5 @@
 """Grouping of similar log lines."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

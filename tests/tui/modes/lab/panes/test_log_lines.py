@@ -1,7 +1,5 @@
 """Selection of log lines."""
 
-from __future__ import annotations
-
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView

@@ -1,7 +1,5 @@
 """The narrator's rules and their priority."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands import display_command

@@ -1,7 +1,5 @@
 """The narrator reports elections that no fault explains, and blames an overloaded machine instead of the disk."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

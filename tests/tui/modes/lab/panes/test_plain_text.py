@@ -1,7 +1,5 @@
 """Plain-text descriptions contain no symbols that a screen reader would skip."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.view import EMPTY, ClusterView

@@ -1,7 +1,5 @@
 """Brief leader gaps and overlaps are shown for five seconds."""
 
-from __future__ import annotations
-
 from cluster.core.types import MS, SECOND
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry import events as e

@@ -1,7 +1,5 @@
 """Every display of a suspicion names the real state of the suspected node."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The title row: mode, clock and badges."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

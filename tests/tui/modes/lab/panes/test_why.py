@@ -1,7 +1,5 @@
 """The explanations in the WHY pane."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.core.raft.reasons import VoteReason, VoteRule

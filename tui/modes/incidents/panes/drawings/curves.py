@@ -6,8 +6,6 @@ meets the curve's condition, such as `bad = "> 1"`. The value of a `Sample` hold
 The charts of the broken and the fixed run have the same time and value scales, so that they can be compared.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from bisect import bisect_left

@@ -1,7 +1,5 @@
 """Draws a picture of the form "diagram": its latest steps as lines of text, above the layout of the incident's view."""
 
-from __future__ import annotations
-
 from cluster.telemetry.display.sequence import Sequence
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.drawings import editor_texts, strips

@@ -4,8 +4,6 @@ Texts are compared word by word first, so an inserted word does not mark the res
 all are scrolled to the line where they diverge.
 """
 
-from __future__ import annotations
-
 import re
 from difflib import SequenceMatcher
 from functools import lru_cache

@@ -3,8 +3,6 @@
 The columns depend only on the spec and the width, so the figures of two runs line up and have the same scales.
 """
 
-from __future__ import annotations
-
 from rich.cells import cell_len
 
 from cluster.text.plaintext import mask_controls

@@ -6,8 +6,6 @@ The pane shows the part of each copy around the point of divergence, with one al
 that the fixed run's text lacks are shown in reverse video. Above the excerpts, the pane shows what each user typed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from scenarios.watch.differences import FinalTexts

@@ -8,8 +8,6 @@ color is never the only signal.
 Parameters named `all_runs` hold the broken and the fixed run, so that a node has the same position in both grids.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

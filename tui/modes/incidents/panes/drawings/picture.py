@@ -3,8 +3,6 @@
 `scenarios.watch.picture` builds the content. The demo, the run screen and exported pages all draw it here.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Collection, Mapping

@@ -10,8 +10,6 @@ The incident spec's [view] section defines a table with one row per server. This
 - Further columns are shown as status text.
 """
 
-from __future__ import annotations
-
 import math
 
 from scenarios.watch.run_view import ObservedProcess, RunView

@@ -3,8 +3,6 @@
 The choice considers the broken and the fixed run (`all_runs`), so that their panels show the same rows.
 """
 
-from __future__ import annotations
-
 from scenarios.watch.ratings import rate_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.values import (

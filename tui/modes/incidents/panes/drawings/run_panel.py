@@ -4,8 +4,6 @@ The incident spec defines the content (`scenarios.spec.view`). The panels of the
 line the panels up, a function that draws one `run` also takes `all_runs`, which holds the runs of both variants.
 """
 
-from __future__ import annotations
-
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.drawings import curves, editor_texts, node_grid, ring, strips, tiles

@@ -4,8 +4,6 @@ The incident spec defines the table (`scenarios.spec.view`). A column can have a
 that marks its values as bad or good.
 """
 
-from __future__ import annotations
-
 from scenarios.spec.view import Column
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import RunView

@@ -7,8 +7,6 @@ A server's *label* consists of a glyph for its process state, its name and its a
 and the table on screen use the same labels.
 """
 
-from __future__ import annotations
-
 from scenarios.watch.cells import format_cell
 from scenarios.watch.run_view import ObservedProcess, RunView
 from tui.modes.incidents.panes.run_status import display_state, process_glyph

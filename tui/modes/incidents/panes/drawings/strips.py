@@ -9,8 +9,6 @@ Invariants:
 - A terminal cell that covers several counters shows their maximum, or `HIGHLIGHT_GLYPH` if any of them is highlighted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

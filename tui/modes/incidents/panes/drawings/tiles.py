@@ -12,8 +12,6 @@ is named after a server, its tile also shows the state of that process.
 Below, "row" means a table row (a key), and "line" means a line on the screen.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from scenarios.watch.cells import format_cell

@@ -1,7 +1,5 @@
 """Draws the lanes of an incident run's timeline that show the faults and the vulnerable window."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import partial
 from operator import attrgetter

@@ -3,8 +3,6 @@
 A lane shows when the process was up, paused or down, and when it wrote log records.
 """
 
-from __future__ import annotations
-
 from scenarios.watch.run_view import TIMELINE_SLOT_NS, ObservedProcess, RunView
 from tui.modes.incidents.panes.lanes.time_axis import (
     LABEL_WIDTH,

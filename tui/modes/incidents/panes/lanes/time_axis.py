@@ -3,8 +3,6 @@
 Each lane has a label, followed by character cells. Each cell represents an equal interval of time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from scenarios.watch.run_view import RunView

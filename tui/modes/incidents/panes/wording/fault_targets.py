@@ -6,8 +6,6 @@ A target is one of:
 - The network links between groups of nodes, such as `n1 n2 | n3`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Literal, NamedTuple

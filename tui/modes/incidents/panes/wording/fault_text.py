@@ -4,8 +4,6 @@ A fault has a *kind*, such as "pause" or "cut" (a partition), and a target (see 
 vulnerable window.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

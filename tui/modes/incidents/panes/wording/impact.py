@@ -10,8 +10,6 @@ counter or a table column can have a condition such as `bad = "> 10"` that says 
 values and still pass.
 """
 
-from __future__ import annotations
-
 import re
 
 import msgspec

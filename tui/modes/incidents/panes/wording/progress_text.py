@@ -3,8 +3,6 @@
 If a fault is active, the sentence describes it. Otherwise, it says what the user did last or what to watch for.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.types import SECOND

@@ -6,8 +6,6 @@ A run is *inconclusive* (VACUOUS) if it lacks a precondition for passing or fail
 skipped.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from scenarios.records.outcome import Outcome, variant_name

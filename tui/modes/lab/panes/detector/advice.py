@@ -4,8 +4,6 @@ Invariant: the advised value tolerates the pause with the least favourable heart
 learn, so the advice stays true when the statistics change.
 """
 
-from __future__ import annotations
-
 from math import ceil
 from typing import NamedTuple
 

@@ -9,8 +9,6 @@ These parts share one time axis, from top to bottom:
 - One *lane* (a horizontal strip) per detector, with a bar wherever that detector suspects the peer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

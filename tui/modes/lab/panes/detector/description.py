@@ -3,8 +3,6 @@
 For example: "n2 is unreachable, and has been silent for 3.0 s. Suspected by timeout after 1.0 s."
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.detect.phi import DETECTORS

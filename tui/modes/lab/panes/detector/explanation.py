@@ -1,7 +1,5 @@
 """Explains the Phi screen's picture: who is suspected, whether rightly, and what the other detector does."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import MS

@@ -1,7 +1,5 @@
 """The HEARTBEATS part of the Phi screen: for each peer, its recent heartbeats and the observer's opinion of it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.types import SECOND, NodeId, sorted_by_number

@@ -3,8 +3,6 @@
 A tall terminal also shows it below the picture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.types import SECOND, Micros

@@ -4,8 +4,6 @@ The axis is the time since the last heartbeat, so the start of a silence never s
 carries φ's curve, a histogram of the gaps between heartbeats, and a lane for each detector.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import ceil, exp
 

@@ -1,7 +1,5 @@
 """Styles a node's name on the Phi screen, where the node that is explained need not be the target of the fault keys."""
 
-from __future__ import annotations
-
 from cluster.core.types import NodeId
 from tui.modes.lab.state import LabState
 from tui.state import Span, UiState

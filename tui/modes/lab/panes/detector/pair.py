@@ -4,8 +4,6 @@ Until the user selects a pair, the chart follows the latest *episode*: an outage
 node that is running and reachable).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Assembles the Phi screen's picture: who is silent, why one peer is suspected, and what φ has learned."""
 
-from __future__ import annotations
-
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.chart import render_notice
 from tui.modes.lab.panes.detector.description import explain_missing_data

@@ -11,8 +11,6 @@ Invariants:
 - Rounding never makes a curve touch the threshold line while its φ is below the threshold.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

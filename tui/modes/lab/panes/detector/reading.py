@@ -4,8 +4,6 @@ That is the current silence, unless it is an ordinary gap and a remarkable one h
 in 50 ms, so nobody could read about it otherwise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

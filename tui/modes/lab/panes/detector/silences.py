@@ -11,8 +11,6 @@ Invariants:
 - The active detector's computed convictions match those that the observer reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 The cluster view keeps only recent heartbeat reports, so the UI state keeps those of the held episode.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 No fault, outage or suspicion is ever rounded away: each takes at least one cell.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from operator import attrgetter

@@ -1,7 +1,5 @@
 """Draws what followed the selected fault: the harm to the clients, and its effects as the EVENTS pane has them."""
 
-from __future__ import annotations
-
 from cluster.commands import display_command
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.impact.model import Source, Tally

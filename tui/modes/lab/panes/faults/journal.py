@@ -1,7 +1,5 @@
 """The JOURNAL pane: all retained events of the cluster, with long lines wrapped."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.commands import display_command

@@ -1,7 +1,5 @@
 """The sentence of the Faults screen, which says which fault hurt most."""
 
-from __future__ import annotations
-
 from cluster.telemetry.impact.builder import find_worst, is_schedule, list_main_faults
 from cluster.telemetry.impact.model import Impact, Source
 from cluster.telemetry.queries.memoize import memoize_last

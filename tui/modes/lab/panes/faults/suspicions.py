@@ -4,8 +4,6 @@ A node that is cut off suspects all the others, and so nearly every partition ma
 therefore names its *main* subjects, which had the most observers for the longest time.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass
 

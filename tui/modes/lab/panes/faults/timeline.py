@@ -3,8 +3,6 @@
 If the faults do not fit, those around the selection set the axis. The worst and the active ones keep a row too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.commands.verb import FaultDisplay

@@ -1,7 +1,5 @@
 """Describes faults and their harm."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.types import MS

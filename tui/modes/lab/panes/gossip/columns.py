@@ -3,8 +3,6 @@
 If the pane is too narrow for that, several nodes share a column.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

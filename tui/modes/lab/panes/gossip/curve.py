@@ -3,8 +3,6 @@
 Gossip takes a few rounds, but a fault can last for minutes. So the axis omits the time between *bursts* of changes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from functools import lru_cache

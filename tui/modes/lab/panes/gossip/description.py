@@ -1,7 +1,5 @@
 """The Gossip screen's narration: how far the selected rumor has spread, and what stops it."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 
 from cluster.core.types import NodeId, sorted_by_number

@@ -4,8 +4,6 @@ Each node contacts `fanout` random peers per round, on its own timer. A contact 
 delivers the rumor, whichever of the two started it (push-pull).
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from itertools import accumulate
 

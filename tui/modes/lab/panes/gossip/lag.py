@@ -6,8 +6,6 @@ the values.
 Invariant: if an observer has stopped reporting its state, as a paused node does, its row shows `╱` and never zero lag.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import lru_cache
 

@@ -6,8 +6,6 @@ while the newest copy on any node has 100, then the *lag* is 10.
 A node's *generation* increases each time it restarts. Heartbeats are comparable only within one generation.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from cluster.core.types import NodeId

@@ -3,8 +3,6 @@
 Only running nodes have a view, because a paused node's last report is out of date.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Draws the nodes that lack a rumor, each with the reason. A running node looks as it does on the other screens."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Assembles the Gossip screen's picture: the rumor's tree, its curve, and the views of the membership."""
 
-from __future__ import annotations
-
 from cluster.core.types import NodeId
 from cluster.telemetry.queries.reach import Reach, measure_reach
 from cluster.telemetry.reducers.rumours import quote_rumour

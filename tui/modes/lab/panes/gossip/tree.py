@@ -3,8 +3,6 @@
 Invariant: a holder is in the tree, or counted below its hop. The selected node's path is the last to be omitted.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Describes the link, clock and disk faults of a lab for the cluster picture."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from functools import lru_cache

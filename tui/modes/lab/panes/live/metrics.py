@@ -5,8 +5,6 @@ Invariants:
 - Violated checks are listed before passing ones. The check for lost writes is the first of the violated checks.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 

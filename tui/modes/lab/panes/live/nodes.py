@@ -5,8 +5,6 @@ Invariants:
 - The selected node is always visible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from statistics import median_low
 from typing import NamedTuple

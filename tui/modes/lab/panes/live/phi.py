@@ -9,8 +9,6 @@ Invariants:
 - A cell that covers several nodes shows their maximum, so a high φ is never averaged away.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.core.types import NodeId

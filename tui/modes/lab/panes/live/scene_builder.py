@@ -1,7 +1,5 @@
 """Describes a lab as the `Scene` of the cluster picture. A subclass adds what its kind of node reports."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator
 

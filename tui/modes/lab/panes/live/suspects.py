@@ -3,8 +3,6 @@
 A *verdict* (`ClassifiedSuspicion`) records that an observer started or stopped suspecting a subject.
 """
 
-from __future__ import annotations
-
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.reducers.freeze import lab_us
 from cluster.telemetry.reducers.suspicions import display_cause

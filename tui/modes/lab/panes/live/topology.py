@@ -1,7 +1,5 @@
 """The cluster picture of the built-in nodes, with their quorums, replication progress and φ."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from cluster.core.types import SECOND, NodeId

@@ -1,7 +1,5 @@
 """The RAFT LOGS pane: draws the members' logs, grouped by the sides of a partition."""
 
-from __future__ import annotations
-
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.queries.quorum import QUORUM, count_voters, quorum_statuses
 from cluster.telemetry.view import ClusterView

@@ -1,7 +1,5 @@
 """The sentence of the Raft screen, which explains the most notable difference between the logs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.telemetry.queries.quorum import QUORUM, cluster_status, count_voters, voters_of

@@ -6,8 +6,6 @@ All numbers are reported by the leader. The status glyph and the cause of any la
 state, which the leader may not know. `✓` marks followers that have all committed entries.
 """
 
-from __future__ import annotations
-
 from cluster.core.types import node_number
 from cluster.telemetry.events import NodeState, PeerProgress
 from cluster.telemetry.queries.own_clock import mark_own_clock

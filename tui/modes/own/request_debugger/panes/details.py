@@ -1,7 +1,5 @@
 """The SELECTED pane: a request or an event in full, and what its programs logged around that time."""
 
-from __future__ import annotations
-
 from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
 from cluster.debugger.user_systems.requests.wording import describe_aftermath, describe_result
 from cluster.text.plaintext import mask_controls

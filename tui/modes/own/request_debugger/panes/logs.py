@@ -1,7 +1,5 @@
 """The LOGS pane, which takes the place of WHY unless that shows the story or a command's output."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left
 from functools import lru_cache

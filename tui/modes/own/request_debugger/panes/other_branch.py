@@ -1,7 +1,5 @@
 """The second picture of a comparison, which shows the newer branch."""
 
-from __future__ import annotations
-
 from tui.modes.debugger.panes import other_branch
 from tui.modes.debugger.panes.branch_alignment import compared_branches
 from tui.modes.debugger.view import DebugView

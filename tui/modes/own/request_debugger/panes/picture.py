@@ -1,7 +1,5 @@
 """The REQUESTS pane: the rows around the selection, as a sequence picture. In a comparison, the older branch's."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The RAFT LOGS pane at the selected step. In `faultline debug`, it can take the place of the MESSAGE pane."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.debugger.user_systems.states import state_at

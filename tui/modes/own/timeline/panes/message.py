@@ -5,8 +5,6 @@ also shows the *cause*: what made the sender send the message, such as a request
 state, the pane shows what the step changed, and the state after it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from cluster.commands import display_command

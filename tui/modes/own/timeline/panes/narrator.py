@@ -3,8 +3,6 @@
 For a lost message, for example, the text says how it was lost and which key lists the causes.
 """
 
-from __future__ import annotations
-
 from cluster.debugger.answers.descriptions import describe_effects, describe_turn
 from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, HELD, LOCAL_EVENT, DiagramRow, is_violation_row
 from cluster.debugger.traces.trace import RunTrace

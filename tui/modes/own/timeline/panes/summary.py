@@ -3,8 +3,6 @@
 It shows the leaders and any violation at the selected point in the run, and the number of messages awaiting delivery.
 """
 
-from __future__ import annotations
-
 from cluster.debugger.diagrams.diagram_rows import HELD
 from cluster.debugger.traces.participants import is_node
 from tui.modes.debugger.panes import lifelines, selection

@@ -1,7 +1,5 @@
 """The lines at which gdb stops for a message. `HANDLES` and `SENDS` mark the expected ones for `request_vote`."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.user_systems.sim.runtimes.native import places

@@ -1,7 +1,5 @@
 """Charts and gauges in a run panel, and the large chart of a picture."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Pictures of the form "diagram": the latest steps, above the view's layout."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.display.sequence import Sequence, Step

@@ -1,7 +1,5 @@
 """The live texts of collaborative editors."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tui.incident_views import three_texts, view_of

@@ -1,7 +1,5 @@
 """The rows of a figure: their validation, their values and how they are drawn."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.spec.figure import RowRule

@@ -1,7 +1,5 @@
 """Excerpts of the editors' final texts in the comparison pane."""
 
-from __future__ import annotations
-
 import pytest
 
 from scenarios.watch.differences import FinalTexts

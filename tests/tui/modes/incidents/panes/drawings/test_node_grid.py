@@ -1,7 +1,5 @@
 """The cell grid: layout, alignment and labels."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

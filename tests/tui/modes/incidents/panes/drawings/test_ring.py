@@ -1,7 +1,5 @@
 """The hash ring diagram during the removal of a server."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The rack diagram and server labels."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

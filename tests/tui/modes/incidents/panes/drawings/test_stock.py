@@ -1,7 +1,5 @@
 """The run panel of incident 22 (PN-counter oversell)."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tui.builders import ui_state

@@ -1,7 +1,5 @@
 """Shaded strips: levels, marks, pooling and wrapping."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Row and column priorities in a run's table."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

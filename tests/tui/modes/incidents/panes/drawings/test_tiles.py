@@ -1,7 +1,5 @@
 """The tile diagram: glyphs, alignment and pooling."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Short descriptions of a run's faults."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

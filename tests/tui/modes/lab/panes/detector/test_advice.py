@@ -1,7 +1,5 @@
 """The advised setting tolerates the same pause, at the stated cost, and stays on screen with the pause's chart."""
 
-from __future__ import annotations
-
 from statistics import mean
 
 import pytest

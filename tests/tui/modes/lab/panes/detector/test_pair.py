@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from cluster.telemetry import events as e
 from tests.tui.builders import ui_state
 from tests.tui.sample_heartbeats import at, conviction, process, view_of

@@ -1,7 +1,5 @@
 """The Phi screen's picture agrees with the detectors of a simulated cluster, and explains their decisions."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """The JOURNAL pane: wrapping, filtering and scrolling."""
 
-from __future__ import annotations
-
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.reducers.log_lines import LOG_LINES_MAX
 from tests.tui import sample_raft_gossip as sample

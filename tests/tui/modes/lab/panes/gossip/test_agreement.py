@@ -1,7 +1,5 @@
 """In simulated runs with overlapping faults, every part of the screen says what the nodes really have."""
 
-from __future__ import annotations
-
 import re
 from itertools import permutations
 from random import Random

@@ -1,7 +1,5 @@
 """The column layout of the Gossip panes."""
 
-from __future__ import annotations
-
 from tests.tui import sample_raft_gossip as sample
 from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.gossip.columns import lay_out_columns, nodes_by_column, render_column_headings

@@ -1,7 +1,5 @@
 """The LAG pane: heartbeat lag, report age and missing data."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.telemetry.events import PeerStatus

@@ -1,7 +1,5 @@
 """One line for each view of the membership."""
 
-from __future__ import annotations
-
 from cluster.telemetry.fold import fold, fold_all
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.row_text import lines, style_of

@@ -1,7 +1,5 @@
 """The Gossip screen's tree, curve and sentence, in states that a simulated run of five nodes does not reach."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The METRICS pane: check results and active faults."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

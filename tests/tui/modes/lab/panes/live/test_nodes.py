@@ -1,7 +1,5 @@
 """The NODES pane: rows, roles and the fault column."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The REPLICATION pane: follower lag and its causes."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
