@@ -7,7 +7,7 @@ Each mode keeps its own selections in a subclass of `ModeState`. For example, `u
 the lab's selected node.
 """
 
-from typing import Literal, NamedTuple, TypeVar
+from typing import Literal, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -109,9 +109,6 @@ class ModeView(msgspec.Struct, frozen=True):
         return (self,)
 
 
-_S = TypeVar("_S", bound=ModeState)
-
-
 class Tab(NamedTuple):
     """A tab in the title bar. It is highlighted while one of its `screens` is shown."""
 
@@ -178,7 +175,7 @@ class UiState(msgspec.Struct, frozen=True):
     tabs: tuple[Tab, ...] = ()
     records: tuple[ModeState, ...] = ()
 
-    def mode_state(self, state_type: type[_S]) -> _S:
+    def mode_state[S: ModeState](self, state_type: type[S]) -> S:
         """Return a mode's state, with default values if it was never set."""
         for state in self.records:
             if isinstance(state, state_type):

@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import NoneType
-from typing import ClassVar, Literal, TypeVar
+from typing import ClassVar, Literal
 
 from faultline import _events
 from faultline._connection import Call, Connection, Message, StrPath, borrow_engine, copy_as_json, decode, take_engine
@@ -19,7 +19,6 @@ from faultline._report import Report
 
 __tracebackhide__ = is_deliberate
 
-T = TypeVar("T")
 
 LEADER_TIMEOUT_S = 30.0
 
@@ -236,7 +235,7 @@ class BaseLab:
     def _is_running(self) -> bool:
         return self._was_entered and self._engine.is_usable and not (self._is_stopping or self._updates.failure)
 
-    def _request(self, result_type: type[T], method: str, **arguments: object) -> Call[T]:
+    def _request[T](self, result_type: type[T], method: str, **arguments: object) -> Call[T]:
         """Call a method of the engine's lab. Raise `UsageError` if the lab has not started, or has finished."""
         self._get_state()
         if self._is_stopping:

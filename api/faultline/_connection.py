@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -34,7 +34,6 @@ __tracebackhide__ = is_deliberate
 
 StrPath = str | os.PathLike[str]
 Message = dict[str, Any]
-T = TypeVar("T")
 
 _EXIT_TIMEOUT_S = 30.0
 _API_DIR = Path(__file__).resolve().parents[1]
@@ -52,7 +51,7 @@ main()
 """
 
 
-class Call(Generic[T]):
+class Call[T]:
     """A request that has been sent. Abandoning the wait for its result does not cancel it."""
 
     def __init__(self, result_type: type[T]) -> None:
@@ -130,7 +129,7 @@ class Connection:
         self.exited = Future()
         self.exited.set_result("a forked process cannot use its parent's lab")
 
-    def call(self, result_type: type[T], method: str, /, **arguments: object) -> Call[T]:
+    def call[T](self, result_type: type[T], method: str, /, **arguments: object) -> Call[T]:
         number = next(self._ids)
         line = json.dumps({"id": number, "method": method, "arguments": arguments}, default=_encode_argument)
         call = Call(result_type)
@@ -268,7 +267,7 @@ def _encode_argument(value: object) -> object:
             return str(value)  # such as a Decimal; the engine rejects it if it expects another type
 
 
-def decode(value: object, result_type: type[T]) -> T:
+def decode[T](value: object, result_type: type[T]) -> T:
     """Convert a JSON value to one of the public classes."""
     return msgspec.convert(value, result_type, dec_hook=lambda path_type, text: path_type(text))
 

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 from concurrent import futures
 from contextlib import asynccontextmanager, suppress
 from types import NoneType
-from typing import Self, TypeAlias
+from typing import Self
 
 from faultline._base_lab import LEADER_TIMEOUT_S, BaseLab, CommandResult, Fault
 from faultline._connection import require_numbers, wait_for
@@ -144,4 +144,4 @@ class Lab(BaseLab):
 
 
 # The type of the pytest fixture `make_lab`.
-LabFactory: TypeAlias = type[Lab]
+type LabFactory = type[Lab]

@@ -19,7 +19,7 @@ from collections.abc import AsyncIterator, Generator, Iterator
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -30,7 +30,6 @@ if TYPE_CHECKING:
 
     from faultline._base_lab import BaseLab
 
-AnyLab = TypeVar("AnyLab", bound="BaseLab")
 
 # An attribute of a test report. xdist copies it from the workers to the process that prints the summary.
 _REPORT_ATTRIBUTE = "faultline_artifacts"
@@ -146,7 +145,9 @@ def sync_lab(request: pytest.FixtureRequest, make_lab: object) -> Iterator[fault
     yield from _provide_lab(request, faultline.SyncLab, make_lab if is_related else None)
 
 
-def _provide_lab(request: pytest.FixtureRequest, lab_type: type[AnyLab], factory: object) -> Iterator[AnyLab]:
+def _provide_lab[AnyLab: BaseLab](
+    request: pytest.FixtureRequest, lab_type: type[AnyLab], factory: object
+) -> Iterator[AnyLab]:
     """Yield the scope's running lab that has the test's options, or start one. Heal a shared lab after the test."""
     __tracebackhide__ = True
     options = _read_markers(request.node)

@@ -2,11 +2,8 @@
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import TypeVar
 
 import msgspec
-
-T = TypeVar("T")
 
 
 class OnceCount(msgspec.Struct, frozen=True):
@@ -34,7 +31,7 @@ def exactly_once(wanted: Iterable[str], effects: Iterable[str]) -> OnceCount:
     )
 
 
-def repeats(effects: Iterable[T], key: Callable[[T], Hashable]) -> Iterator[tuple[T, T]]:
+def repeats[T](effects: Iterable[T], key: Callable[[T], Hashable]) -> Iterator[tuple[T, T]]:
     """Yield `(first, duplicate)` for each effect whose key has occurred before."""
     first: dict[Hashable, T] = {}
     for effect in effects:

@@ -16,7 +16,7 @@ import asyncio
 import mmap
 from contextlib import suppress
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
@@ -32,8 +32,6 @@ _PAGE_BYTES: Final = 8 * (1 + _ENTRY_COUNT * _ENTRY_WORDS)
 _NO_ENTRY: Final = -1
 # The longest time that `LabClock.wait_for` waits before it reads the clock again.
 _POLL_INTERVAL_S: Final = 0.1
-
-T = TypeVar("T")
 
 
 class LabClock:
@@ -94,7 +92,7 @@ class LabClock:
         with suppress(TimeoutError):
             await self.wait_for(asyncio.get_running_loop().create_future(), duration_us)
 
-    async def wait_for(self, future: asyncio.Future[T], timeout_us: Micros) -> T:
+    async def wait_for[T](self, future: asyncio.Future[T], timeout_us: Micros) -> T:
         """Await `future` like `asyncio.wait_for`, with the timeout measured in lab time."""
         deadline_us = self.now(now_us()) + timeout_us
         while not future.done():

@@ -6,7 +6,6 @@ A missing or surplus word raises `UsageError` with its column.
 """
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import Dialect
@@ -18,7 +17,6 @@ from cluster.core.types import Micros
 
 # The longest duration that any command accepts.
 DURATION_MAX_US: Micros = 3_600_000_000
-_Command = TypeVar("_Command", bound=BaseCommand)
 
 
 class Line:
@@ -65,7 +63,7 @@ class Line:
             extra = self.words[0]
             raise ParseError(extra.column, f"unexpected argument {extra.text!r}{self._duration_hint(extra.text)}")
 
-    def end_with(self, command: _Command) -> _Command:
+    def end_with[Command: BaseCommand](self, command: Command) -> Command:
         """Return `command`, or raise `ParseError` if any word is left."""
         self.expect_end()
         return command

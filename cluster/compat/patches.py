@@ -9,14 +9,12 @@ from collections.abc import Callable, Mapping
 from enum import EnumType
 from functools import wraps
 from types import MemberDescriptorType, ModuleType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from cluster.compat import index
 
 if TYPE_CHECKING:
     from inspect import Signature
-
-T = TypeVar("T")
 
 
 class OldMember:
@@ -148,7 +146,7 @@ def rename_keywords(kwargs: Mapping[str, object], keywords: Mapping[str, str]) -
     return renamed
 
 
-def to_current(value: T) -> T:
+def to_current[T](value: T) -> T:
     """Convert an instance of a released struct (see `cluster.compat.structs`). Return any other value unchanged."""
     struct: Any = type(value)
     if not hasattr(struct, "__old_call__"):

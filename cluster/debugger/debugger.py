@@ -8,7 +8,7 @@ Subclasses add the commands that change a run, for example by forking a simulate
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, ClassVar, Final, Generic, TypeVar
+from typing import Any, ClassVar, Final
 
 import msgspec
 
@@ -94,10 +94,7 @@ class CommandResult(msgspec.Struct, frozen=True, kw_only=True):
     faults: tuple[int, ...] = ()
 
 
-RunT = TypeVar("RunT", bound=DebuggableRun)
-
-
-class ReadOnlyDebugger(Generic[RunT]):
+class ReadOnlyDebugger[RunT: DebuggableRun]:
     """Executes commands on `run`, and tracks the current step.
 
     The `export` command saves files by calling `write`, which must be atomic.

@@ -7,7 +7,7 @@ and disconnects them. Each subclass defines its own messages and its policy for 
 import asyncio
 import socket
 from collections.abc import Callable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 
 class Closable(Protocol):
@@ -20,10 +20,7 @@ class Closable(Protocol):
         """Disconnect immediately."""
 
 
-Client = TypeVar("Client", bound=Closable)
-
-
-class AttachServer(Generic[Client]):
+class AttachServer[Client: Closable]:
     """A bounded set of attached clients, with an optional listening socket.
 
     A subclass checks `full` before it admits a client, and calls `detach` when a client's connection ends.

@@ -7,15 +7,13 @@ Invariants:
 
 import asyncio
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from cluster.core.errors import ProtocolError
 from cluster.net.framing import Codec, FrameSplitter
 
-T = TypeVar("T")
 
-
-class FramedConnection(asyncio.Protocol, Generic[T]):
+class FramedConnection[T](asyncio.Protocol):
     """A connection that decodes incoming frames with `codec`.
 
     Subclasses implement `received`, and may override `ended`, `writable` and `protocol_failed`. Writes never block:
@@ -119,7 +117,7 @@ class FramedConnection(asyncio.Protocol, Generic[T]):
         self.ended()
 
 
-class CallbackConnection(FramedConnection[T]):
+class CallbackConnection[T](FramedConnection[T]):
     """A connection that calls `on_message(connection, message)` per message and `on_end(connection)` when it ends."""
 
     def __init__(

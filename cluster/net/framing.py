@@ -7,7 +7,7 @@ Invariant: input is untrusted. Malformed or oversized data raises `ProtocolError
 
 import struct
 from collections.abc import Callable
-from typing import Any, Final, Generic, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -16,12 +16,11 @@ from cluster.core.types import FRAME_BYTES_MAX
 
 HEADER_BYTES: Final = 4
 
-T = TypeVar("T")
 _length_at: Final = struct.Struct("!I").unpack_from
 _encoder: Final = msgspec.msgpack.Encoder()
 
 
-class Codec(Generic[T]):
+class Codec[T]:
     """Encodes and decodes the frames of one union of message types, such as `Codec(RaftMessage)`."""
 
     def __init__(self, union: Any) -> None:

@@ -16,7 +16,7 @@ Invariants:
 import hashlib
 import hmac
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -33,7 +33,6 @@ from cluster.telemetry.history.history_line import HistoryLine
 WIRE_VERSION = 1
 TAG_BYTES = 16
 
-Item = TypeVar("Item")
 _encoder = msgspec.msgpack.Encoder()
 
 
@@ -107,7 +106,7 @@ def encode_history_frames(lines: tuple[HistoryLine, ...]) -> list[bytes]:
     return _encode_in_frames(lambda batch: HistoryBatch(batch, ()), lines)
 
 
-def _encode_in_frames(build_message: Callable[[tuple[Item, ...]], Any], items: tuple[Item, ...]) -> list[bytes]:
+def _encode_in_frames[Item](build_message: Callable[[tuple[Item, ...]], Any], items: tuple[Item, ...]) -> list[bytes]:
     try:
         return [CONTROL.encode(build_message(items))]
     except ProtocolError:

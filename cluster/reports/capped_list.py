@@ -1,11 +1,7 @@
 """A list for reports that keeps its first entries and counts all of them."""
 
-from typing import Generic, TypeVar
 
-Item = TypeVar("Item")
-
-
-class CappedList(Generic[Item]):
+class CappedList[Item]:
     """Keeps the first `limit` appended entries in `items`, and counts all of them in `total`."""
 
     def __init__(self, limit: int) -> None:

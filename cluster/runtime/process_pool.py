@@ -13,20 +13,17 @@ from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from functools import partial
 from threading import Thread
-from typing import Literal, ParamSpec, TypeVar, cast
+from typing import Literal, cast
 
 from cluster.core.errors import EnvironmentFailed
 
 _CLEANUP_SECONDS_MAX = 5.0
 
-_Arguments = ParamSpec("_Arguments")
-_Result = TypeVar("_Result")
-
 
 class _Pool(ProcessPoolExecutor):
-    def submit(
-        self, function: Callable[_Arguments, _Result], /, *args: _Arguments.args, **kwargs: _Arguments.kwargs
-    ) -> Future[_Result]:
+    def submit[**Arguments, Result](
+        self, function: Callable[Arguments, Result], /, *args: Arguments.args, **kwargs: Arguments.kwargs
+    ) -> Future[Result]:
         # This can start a worker, which inherits the mask. Ctrl-C during its imports would print a traceback.
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
         try:
@@ -73,7 +70,7 @@ def _initialize_worker() -> None:
     gc.disable()  # unpickling the first task imports its modules, whose objects are never garbage
 
 
-def _run_task(task: Callable[[], _Result]) -> _Result:
+def _run_task[Result](task: Callable[[], Result]) -> Result:
     if not gc.isenabled():  # this is the worker's first task
         gc.freeze()
         gc.enable()

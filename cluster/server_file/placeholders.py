@@ -12,7 +12,6 @@ import itertools
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -39,7 +38,6 @@ from cluster.text.input_limits import NESTING_MAX, SERVER_EXPANDED_CHARS_MAX
 _FIRST_SIMULATED_PORT = 10_010
 _SIMULATED_PORT_STEP = 10
 
-_ProbeT = TypeVar("_ProbeT", bound=Probe)
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
 _PLACEHOLDER = re.compile(rf"\{{(?P<escaped>\{{{_NAME}\}})\}}|\{{(?P<name>{_NAME})\}}")
@@ -271,7 +269,7 @@ class _Expander:
                 expanded.append(self._expand(server, key, word, marks=marks))
         return tuple(expanded)
 
-    def _expand_probe(self, server: Server, key: str, probe: _ProbeT) -> _ProbeT:
+    def _expand_probe[ProbeT: Probe](self, server: Server, key: str, probe: ProbeT) -> ProbeT:
         url_key, payload_key = ("http", "post") if probe.is_http else ("tcp", "send")
         return replace(
             probe,

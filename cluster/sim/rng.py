@@ -7,11 +7,8 @@ arithmetic that IEEE 754 defines exactly. Logarithms are avoided because their r
 import hashlib
 import random
 from collections.abc import Sequence
-from typing import TypeVar
 
 from cluster.core.types import Micros
-
-T = TypeVar("T")
 
 
 def _hash_name(name: str) -> int:
@@ -40,13 +37,13 @@ class SeededRng:
         """Return a uniform integer from `low` to `high`, inclusive."""
         return low + int(self.random() * (high - low + 1))
 
-    def choice(self, options: Sequence[T]) -> T:
+    def choice[T](self, options: Sequence[T]) -> T:
         return options[int(self.random() * len(options))]
 
     def chance(self, probability: float) -> bool:
         return self.random() < probability
 
-    def sample(self, population: list[T], k: int) -> list[T]:
+    def sample[T](self, population: list[T], k: int) -> list[T]:
         """Return `k` distinct items in random order (a partial Fisher-Yates shuffle)."""
         pool = list(population)
         for at in range(k):

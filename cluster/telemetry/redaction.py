@@ -9,7 +9,7 @@ import re
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import partial
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import msgspec
 from msgspec.structs import asdict, replace
@@ -24,8 +24,6 @@ from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX, MessagesLogg
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
-
-T = TypeVar("T")
 
 # The fields that can quote a server. Others hold identifiers.
 _TEXT_FIELDS = {
@@ -69,7 +67,7 @@ class Redactor:
         self._distinctive = [secret for secret in secrets if not is_ordinary(secret)]
         self._numbers = defaultdict[str, dict[str, int]](dict)  # by masked and real value
 
-    def redact(self, item: T) -> T:
+    def redact[T](self, item: T) -> T:
         """Return a masked copy of a struct, or of a sequence of structs."""
         return cast(T, self._visit(item, "")) if self._secrets or self._is_application else item
 

@@ -7,7 +7,7 @@ time and memory for a dotted key, and a JSON document of tiny containers grows m
 import re
 from collections.abc import Iterator
 from itertools import accumulate
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -15,7 +15,6 @@ from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX, TOML_KEY_CHARS_MAX
 from cluster.text.plaintext import locate_json_error, look_alike_hint
 
-T = TypeVar("T")
 _TOO_DEEP = f"a value is nested deeper than the limit of {NESTING_MAX} levels"
 _TOO_MANY_DIGITS = f"a number exceeds the limit of {NUMBER_DIGITS_MAX} digits"
 
@@ -141,7 +140,7 @@ def _scan_toml(text: str) -> int:
     return statement_line
 
 
-def decode_json(text: str, kind: type[T]) -> T:
+def decode_json[T](text: str, kind: type[T]) -> T:
     """Decode one JSON document as `kind`. Raise `DocumentError` if it is invalid or exceeds a limit."""
     if not text or text.isspace():
         raise DocumentError(0, "the file is empty")

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, decode_json
@@ -35,7 +35,6 @@ from cluster.text.plaintext import GZIP_MAGIC, TextDecodeError, decode_text
 RECORDING_MAGIC = b"FAULTLINE-RECORDING "  # defined here to recognize a recording without importing its decoder
 _CHUNK_BYTES = MIB
 _FILE_TYPES = {stat.S_IFDIR: "a directory", stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device"}
-T = TypeVar("T")
 ChunkInspector = Callable[[bytes], None]  # receives each chunk of an input, and may raise to reject it
 
 
@@ -113,7 +112,7 @@ def read_script(path: str) -> tuple[str, str]:
     return input_name(path), read_text(path, SCRIPT_BYTES_MAX)
 
 
-def read_json(path: Path, kind: type[T], bytes_max: int) -> T:
+def read_json[T](path: Path, kind: type[T], bytes_max: int) -> T:
     """Read one JSON document from a regular file. Raise `UsageError` if it is invalid, `OSError` if unreadable."""
     text = _decode_text(read_file(path, bytes_max), str(path))
     try:

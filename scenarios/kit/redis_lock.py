@@ -9,14 +9,12 @@ Invariants:
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from redis.exceptions import ConnectionError as Disconnected
 
 from scenarios.kit.redis_keys import EXTEND, RELEASE, OwnedRedisKeys
 
 _RETRY_S = 0.05
-T = TypeVar("T")
 
 # KEYS: lock, token counter. ARGV: owner, TTL in milliseconds. Returns the new fencing token, or 0 if the lock is held.
 ACQUIRE = """
@@ -52,7 +50,7 @@ class RedisLock(OwnedRedisKeys):
         return f"{self._prefix}lock:{name}"
 
 
-async def _retry_until_connected(command: Callable[[], Awaitable[T]]) -> T:
+async def _retry_until_connected[T](command: Callable[[], Awaitable[T]]) -> T:
     while True:
         try:
             return await command()

@@ -25,7 +25,7 @@ Invariants:
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -44,7 +44,6 @@ DELAYS_FILE = "delays.jsonl"
 RUNNER = "(runner)"  # the runner's name in that file, which no process of an incident can have
 # The signals that suspend or resume a whole run reach all of its processes within this time.
 _SUSPENSION_SKEW_NS = 250_000_000
-T = TypeVar("T")
 
 
 class RunParams(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -249,7 +248,7 @@ class Records:
         last = [max(incarnation, key=lambda line: line["seq"]) for incarnation in incarnations if incarnation]
         return [line for line in last if line["kind"] == kind and line["request"] in unanswered]
 
-    def _read_json(self, name: str, kind: type[T]) -> T:
+    def _read_json[T](self, name: str, kind: type[T]) -> T:
         try:
             return msgspec.json.decode(self._read_bytes(name), type=kind)
         except FileNotFoundError:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from copy import deepcopy
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import pytest
@@ -124,7 +124,6 @@ def test_corruption_is_reported_and_the_rest_is_played(tmp_path: Path, seeds: in
 # ---- valid frames with extreme values -------------------------------------------------------------------------------
 
 IndexPath = tuple[int, ...]
-Record = TypeVar("Record", e.Event, HistoryLine)
 INTS = (0, -1, 1, 1 << 31, 1 << 41, (1 << 63) - 1, -(1 << 63), (1 << 64) - 1)
 FLOATS = (0.0, -1.0, math.nan, math.inf, -math.inf, 1e308, 1e-308)
 TEXTS = ("", "n1", "n99", "leader", "x" * 100_000, "\x1b[31m\n\x00", "漢字" * 40)
@@ -156,7 +155,7 @@ def extreme_values(value: Any) -> tuple[Any, ...]:
     return FLOATS if isinstance(value, float) else TEXTS
 
 
-def mutate_fields(event: Record) -> Iterator[Record]:
+def mutate_fields[Record: (e.Event, HistoryLine)](event: Record) -> Iterator[Record]:
     """Yield copies of `event`, each with one field replaced by an extreme value."""
     plain = msgspec.to_builtins(event)
     for at in {kind: at for at, kind in walk_values(plain) if at}.values():

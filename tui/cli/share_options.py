@@ -5,7 +5,7 @@ import importlib.util
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 MIRROR_HELP: Final = "Mirror the dashboard to browsers through a read-only link."
 # The parameter names of the options other than `--share`.
 NETWORK_PARAMETERS: Final = ("share_port", "share_bind", "share_cert", "share_key", "public_url")
-_Result = TypeVar("_Result")
 _PEM_FILE: Final = click.Path(exists=True, dir_okay=False, path_type=Path)
 _NETWORK_OPTIONS: Final = (
     click.option(
@@ -41,15 +40,15 @@ _NETWORK_OPTIONS: Final = (
 )
 
 
-def share_options(help_text: str = MIRROR_HELP) -> Callable[[Callable[..., _Result]], Callable[..., _Result]]:
+def share_options[Result](help_text: str = MIRROR_HELP) -> Callable[[Callable[..., Result]], Callable[..., Result]]:
     """Return a decorator that adds the options to a command, which receives them as `share: ShareSettings | None`.
 
     `help_text` describes `--share`. The settings are checked before the command runs.
     """
 
-    def decorate(command: Callable[..., _Result]) -> Callable[..., _Result]:
+    def decorate(command: Callable[..., Result]) -> Callable[..., Result]:
         @functools.wraps(command)
-        def run(*arguments: Any, share: bool, **options: Any) -> _Result:
+        def run(*arguments: Any, share: bool, **options: Any) -> Result:
             given = {name: value for name in NETWORK_PARAMETERS if (value := options.pop(name)) is not None}
             if given and not share:
                 raise UsageError(f"--{next(iter(given)).replace('_', '-')} needs --share")

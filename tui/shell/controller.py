@@ -4,7 +4,7 @@ Every method of `Controller` has a default, so a mode overrides only what it nee
 """
 
 from collections.abc import Callable
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from cluster.lab.session.protocol import Session
 from cluster.telemetry.replay.outline import PlaybackProgress
@@ -18,7 +18,6 @@ from tui.shell.store import CommandResponse, Store
 from tui.state import UiState
 
 APP_NAME = "faultline"
-_C = TypeVar("_C", bound="Controller")
 
 
 class Click(NamedTuple):
@@ -202,12 +201,12 @@ class Context:
         """The controllers that have been created, in the order of their modes."""
         return [self._controllers[mode.name] for mode in self.modes.modes if mode.name in self._controllers]
 
-    def controller_for_class(self, kind: type[Mode[_C]]) -> _C:
+    def controller_for_class[C: Controller](self, kind: type[Mode[C]]) -> C:
         """Return the controller of the registered mode of this class, creating it if necessary."""
-        registered: Mode[_C] = next(mode for mode in self.modes.modes if mode.name == kind.name)
+        registered: Mode[C] = next(mode for mode in self.modes.modes if mode.name == kind.name)
         return self.controller_of(registered)
 
-    def controller_of(self, mode: Mode[_C]) -> _C:
+    def controller_of[C: Controller](self, mode: Mode[C]) -> C:
         """Return the controller of a registered mode, creating it if necessary."""
         if mode.name not in self._controllers:
             controller = mode.create_controller(self)
@@ -215,7 +214,7 @@ class Context:
             self.store.add_reconciler(controller.reconcile)
             if self._is_started:
                 controller.start()
-        return cast("_C", self._controllers[mode.name])
+        return cast("C", self._controllers[mode.name])
 
     def create_initial_controllers(self) -> None:
         """Create the controllers of the first registered mode (the home mode) and of the mode that is shown first."""

@@ -15,7 +15,7 @@ imports its controller, its main keys and its legend only inside `create_control
 
 from collections.abc import Container, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 from cluster.commands import VERBS, Verb
 from cluster.telemetry.view import ClusterView
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 
 # What the panes of a screen receive.
 View = ClusterView | ModeView
-ControllerT_co = TypeVar("ControllerT_co", bound="Controller", covariant=True)
 
 
 class Footer(NamedTuple):
@@ -82,7 +81,7 @@ class ModeHelp(NamedTuple):
     main_keys: Sequence[MainKey] = ()
 
 
-class Mode(Generic[ControllerT_co]):
+class Mode[ControllerT: Controller]:
     """A feature of the dashboard. The *current* mode is the one whose screen is shown.
 
     Its methods are pure functions of the UI state. A subclass's constructor takes the command-line values that its
@@ -122,7 +121,7 @@ class Mode(Generic[ControllerT_co]):
         declared = (vars(kind).get("stylesheet") for kind in reversed(type(self).__mro__))
         return [path for path in declared if path is not None]
 
-    def create_controller(self, context: Context) -> ControllerT_co:
+    def create_controller(self, context: Context) -> ControllerT:
         """Create the controller. The shell calls this once, when the mode is first used."""
         raise NotImplementedError
 

@@ -7,7 +7,7 @@ lab screen is shown.
 from collections.abc import Callable, Container, Iterable
 from importlib import import_module
 from pkgutil import resolve_name
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from tui.shell import keys
 from tui.shell.action import TAB_GROUP, Action
@@ -16,7 +16,6 @@ from tui.state import Row, Tab, UiState
 
 # A pane's `rows(view, ui, width, height)` function.
 PaneRenderer = Callable[[Any, UiState, int, int], list[Row]]
-_T = TypeVar("_T")
 
 
 class ModeSet:
@@ -105,9 +104,9 @@ class ModeSet:
         return cast("PaneRenderer", import_module(self._panes[pane]).rows)
 
 
-def _index_by_unique_name(kind: str, items: Iterable[tuple[str, _T]]) -> dict[str, _T]:
+def _index_by_unique_name[T](kind: str, items: Iterable[tuple[str, T]]) -> dict[str, T]:
     """Build a dict from pairs of a name and a value. Raise `ValueError`, naming the `kind` of item, on a duplicate."""
-    index: dict[str, _T] = {}
+    index: dict[str, T] = {}
     for name, value in items:
         if name in index:
             raise ValueError(f"the {kind} {name!r} is declared twice")

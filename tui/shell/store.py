@@ -10,7 +10,7 @@ A change can make the UI state invalid, for example when the selected node leave
 """
 
 from collections.abc import Callable
-from typing import TypeVar, cast
+from typing import cast
 
 import msgspec
 from msgspec.structs import replace
@@ -40,7 +40,6 @@ _PLACE_FIELDS = ("screen", "pane", "zoom", "scroll", "follow", "filter")
 
 # Given the UI state before and after a change, returns the state to keep.
 Reconciler = Callable[[UiState, UiState], UiState]
-_V = TypeVar("_V", bound=ModeView)
 
 
 class CommandResponse(msgspec.Struct, frozen=True):
@@ -93,11 +92,11 @@ class Store:
         self._listeners: list[Callable[[], None]] = []
         self._event_listeners: list[Callable[[tuple[Event, ...]], None]] = []
 
-    def mode_view(self, view_type: type[_V]) -> _V:
+    def mode_view[V: ModeView](self, view_type: type[V]) -> V:
         """Return a mode's view, which is empty until the mode publishes one."""
         if view_type not in self._mode_views:
             self._mode_views[view_type] = view_type()
-        return cast("_V", self._mode_views[view_type])
+        return cast("V", self._mode_views[view_type])
 
     def add_reconciler(self, reconciler: Reconciler) -> None:
         """Apply `reconciler` to the UI state now and after every change."""

@@ -3,7 +3,6 @@
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeVar
 
 import msgspec
 from msgspec.structs import replace
@@ -16,8 +15,6 @@ from cluster.core.types import NODES_MAX, SECOND
 from cluster.lab.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from faultline._errors import UsageError
-
-T = TypeVar("T")
 
 _BUILT_IN_RATE = 40.0  # the default operations per second for the built-in cluster
 _OWN_RATE = 20.0  # the default operations per second for a user's program or servers
@@ -153,7 +150,7 @@ def validate_lab(options: Mapping[str, object]) -> None:
     convert_options(options, LabOptions).build_spec()
 
 
-def convert_options(options: Mapping[str, object], options_type: type[T]) -> T:
+def convert_options[T](options: Mapping[str, object], options_type: type[T]) -> T:
     """Convert the arguments of a request. Raise `UsageError` if one has the wrong type."""
     whole = {name: int(value) for name, value in options.items() if isinstance(value, float) and value.is_integer()}
     try:

@@ -7,7 +7,7 @@ Invariants:
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus, Observation, Violation
 from cluster.core.types import SECOND, Micros
@@ -15,8 +15,6 @@ from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import TelemetryLost, TermRun
 from cluster.text.phrases import format_count
 
-K = TypeVar("K")
-V = TypeVar("V")
 Handler = Callable[[Any], Violation | None]
 
 TERMS_MAX = 1_024  # the newest Raft terms that a monitor remembers
@@ -82,7 +80,7 @@ def term_at(log: Sequence[TermRun], index: int) -> int:
     return term
 
 
-def forget_oldest(records: dict[K, V], limit: int) -> None:
+def forget_oldest[K, V](records: dict[K, V], limit: int) -> None:
     """Evict the oldest records until at most `limit` remain."""
     while len(records) > limit:
         del records[next(iter(records))]

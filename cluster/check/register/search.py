@@ -8,9 +8,7 @@ The search depends on neither time nor hash order, so it visits the same nodes o
 """
 
 from collections.abc import Callable, Hashable, Iterable
-from typing import Generic, Protocol, TypeVar
-
-Node = TypeVar("Node", bound=Hashable)
+from typing import Protocol
 
 
 class SearchLimitExceeded(Exception):
@@ -26,7 +24,7 @@ class StepCounter:
         self.steps = 0
 
 
-class SearchGraph(Protocol[Node]):
+class SearchGraph[Node: Hashable](Protocol):
     """The graph of partial linearizations that `Search` explores."""
 
     def apply_forced_operations(self, node: Node) -> Node:
@@ -39,7 +37,7 @@ class SearchGraph(Protocol[Node]):
         """Return the successors of a node. The most promising one is last, so the search pops it first."""
 
 
-class Search(Generic[Node]):
+class Search[Node: Hashable]:
     """A search in progress. Call `advance` until it returns True or False."""
 
     __slots__ = ("_graph", "_seen", "_stack")

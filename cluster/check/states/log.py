@@ -140,7 +140,7 @@ def update_log(log: StateLog | None, report: Any) -> StateLog:
     common = _count_common(log.entries[start - log.first_index :], entries)
     kept = start - log.first_index + common
     terms = [_read_term(entry, index) for index, entry in enumerate(entries[common:], start + common)]
-    added = [*map(_reduce_entry, entries[common:], terms)]
+    added = [*map(_reduce_entry, entries[common:], terms, strict=True)]
     log = StateLog(log.first_index, log.entries[:kept] + added, log.terms[:kept] + terms)
     return _compact(log, max(first or 1, log.last_index + 1 - ENTRIES_MAX))
 

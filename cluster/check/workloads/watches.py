@@ -17,7 +17,7 @@ part has an event in it. Unlike there, events share revisions, deletes are all a
 from bisect import bisect_left, bisect_right
 from collections.abc import Mapping, Sequence
 from itertools import groupby
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -25,7 +25,6 @@ from cluster.check.workloads.history import Operation
 from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_result
 from cluster.check.workloads.values import malformed_value
 
-_T = TypeVar("_T")
 WATCH_TEMPLATES = {
     "unrequested-event": "revision {revision} changes key {key} in a way that no client requested",
     "inconsistent-revisions": "two responses disagree about the change at revision {revision}",
@@ -65,7 +64,7 @@ def check_watches(operations: Sequence[Operation]) -> Result:
     return WatchChecker(operations).check()
 
 
-def parse_value(operation: Operation, value: Any, shape: type[_T]) -> _T:
+def parse_value[T](operation: Operation, value: Any, shape: type[T]) -> T:
     try:
         return msgspec.convert(value, shape)
     except msgspec.ValidationError as error:

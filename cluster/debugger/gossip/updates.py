@@ -5,7 +5,6 @@ is the last snapshot with the later changes applied.
 """
 
 from collections.abc import Iterable
-from typing import TypeVar
 
 from cluster.core.effects import Retune
 from cluster.core.types import NodeId
@@ -21,8 +20,6 @@ from cluster.telemetry.tracing.gossip_trace import DetectorUpdate, GossipUpdate
 from cluster.telemetry.tracing.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.tracing.turns import Turn
 
-UpdateT = TypeVar("UpdateT", GossipUpdate, DetectorUpdate)
-
 
 def check_gossip_is_traced(trace: RunTrace) -> None:
     """Raise `NotReached` for a trace from a release that did not record gossip and failure detector state."""
@@ -35,7 +32,9 @@ def check_gossip_is_traced(trace: RunTrace) -> None:
         )
 
 
-def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[UpdateT]) -> list[tuple[Turn, UpdateT]]:
+def updates_since_snapshot[UpdateT: (GossipUpdate, DetectorUpdate)](
+    trace: RunTrace, node: NodeId, step: int, kind: type[UpdateT]
+) -> list[tuple[Turn, UpdateT]]:
     """Return a node's updates of type `kind`, from its last snapshot up to `step`, oldest first.
 
     Return [] if there is no snapshot, or if the node's trace is incomplete after it.

@@ -13,7 +13,7 @@ Invariant: the trace only grows, in chronological order, so the result of a quer
 from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from operator import attrgetter, itemgetter
-from typing import TypeVar, cast
+from typing import cast
 
 import msgspec
 
@@ -36,7 +36,6 @@ from cluster.telemetry.tracing.turns import (
 )
 
 _step = attrgetter("step")
-IndexT = TypeVar("IndexT", bound=TraceIndex)
 
 
 class TracedMessage(msgspec.Struct, frozen=True, gc=False):
@@ -145,7 +144,7 @@ class RunTrace:
         for changed in turn.changed:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
-    def protocol_index(self, kind: type[IndexT]) -> IndexT:
+    def protocol_index[IndexT: TraceIndex](self, kind: type[IndexT]) -> IndexT:
         """Return a protocol's own index of the turns, such as Raft's `LogReplay`.
 
         `kind` is one of the classes that the protocol lists in `Explainer.indexes`.

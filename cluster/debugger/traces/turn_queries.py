@@ -2,16 +2,13 @@
 
 from collections.abc import Iterable, Iterator
 from itertools import chain
-from typing import TypeVar
 
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.tracing.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.tracing.turns import Turn
 
-ReportT = TypeVar("ReportT")
 
-
-def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
+def reports_of[ReportT](turn: Turn, kind: type[ReportT]) -> list[ReportT]:
     """Return the reports of one type, such as `VoteDecided`, that the node's protocols emitted in a turn."""
     return [report for report in turn.reports if isinstance(report, kind)]
 

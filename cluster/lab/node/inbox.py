@@ -13,7 +13,7 @@ Invariants:
 """
 
 from collections.abc import Callable, Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -39,8 +39,6 @@ CLIENT_REQUESTS_MAX: Final = 8_192
 CONTROL_INPUTS_MAX: Final = 64
 # Inputs per queue and batch. Limits how long the event loop goes without reading its sockets.
 BATCH_INPUTS_MAX: Final = 512
-
-T = TypeVar("T")
 
 
 class AwaitedCommand(msgspec.Struct, frozen=True):
@@ -159,7 +157,7 @@ class Inbox:
         self._wake()
 
 
-def _take_batch(waiting: list[T]) -> list[T]:
+def _take_batch[T](waiting: list[T]) -> list[T]:
     """Remove and return as many items as fit in one batch."""
     taken = waiting[:BATCH_INPUTS_MAX]
     del waiting[:BATCH_INPUTS_MAX]

@@ -74,7 +74,8 @@ class NodeConnection:
         """Send a command and return the response, or None after `timeout_s` on `clock`."""
         self._last_request += 1
         number = self._last_request
-        response = self._pending[number] = asyncio.get_running_loop().create_future()
+        response: asyncio.Future[NodeResponse] = asyncio.get_running_loop().create_future()
+        self._pending[number] = response
         self.send(NodeRequest(verb, argument, number))
         try:
             return await clock.wait_for(response, round(timeout_s * SECOND))

@@ -13,7 +13,8 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.debugger import debug_commands
-from cluster.debugger.debugger import CommandResult, ReadOnlyDebugger, RunT, WriteFile
+from cluster.debugger.debuggable_run import DebuggableRun
+from cluster.debugger.debugger import CommandResult, ReadOnlyDebugger, WriteFile
 from cluster.sim.debugging.comparison import Comparison
 from cluster.sim.debugging.no_effect import NoEffect
 from cluster.sim.debugging.overrides import StepAction
@@ -27,7 +28,7 @@ class NoEffectResult(CommandResult, frozen=True, kw_only=True):
     no_effect: str
 
 
-class BranchingDebugger(ReadOnlyDebugger[RunT], ABC):
+class BranchingDebugger[RunT: DebuggableRun](ReadOnlyDebugger[RunT], ABC):
     """Debugs one simulated run and its branches. Subclasses simulate and compare them."""
 
     def __init__(self, run: RunT, write: WriteFile) -> None:

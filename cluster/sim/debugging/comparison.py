@@ -16,7 +16,6 @@ from cluster.debugger.answers.rendering import render
 from cluster.debugger.answers.step_claims import claims_at_step
 from cluster.debugger.answers.violations import CheckFailure, choose_main_violation, describe_violation
 from cluster.debugger.debuggable_run import DebuggableRun
-from cluster.debugger.debugger import RunT
 from cluster.sim.debugging.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_faults
 from cluster.telemetry.display.check_names import display_check
@@ -38,7 +37,9 @@ class Comparison(msgspec.Struct, frozen=True):
     consequences: list[str]
 
 
-def compare_branches(base: RunT, other: RunT, describe_end: Callable[[RunT], str], *notes: str) -> Comparison:
+def compare_branches[RunT: DebuggableRun](
+    base: RunT, other: RunT, describe_end: Callable[[RunT], str], *notes: str
+) -> Comparison:
     """Compare two branches. `describe_end` runs a branch to its end and describes its final state."""
     ends = [f"  {branch.name}  {describe_end(branch)}" for branch in (base, other)]
     return _compare_until(base, other, _FOREVER_US, ["final state", *ends, *notes])

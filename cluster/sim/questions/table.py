@@ -38,7 +38,7 @@ def draw_table(answer: Answer, width: int) -> list[Row]:
             table.append((_list_cells(name, answer), "title" if measure.is_effect else "dim"))
     widths = [max(map(len, column)) for column in zip(*(cells for cells, _ in table), strict=True)]
     gap = " " * max(1, min(_GAP_MAX, (width - sum(widths)) // (len(widths) - 1)))
-    return [[(gap.join(map(str.ljust, cells, widths)).rstrip(), style)] for cells, style in table]
+    return [[(gap.join(map(str.ljust, cells, widths, strict=True)).rstrip(), style)] for cells, style in table]
 
 
 def _is_listed(name: str, answer: Answer) -> bool:

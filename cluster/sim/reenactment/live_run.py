@@ -7,7 +7,7 @@ from bisect import bisect_right
 from collections.abc import Sequence
 from functools import cached_property
 from operator import attrgetter
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -41,7 +41,6 @@ USED_EVENTS: Final = (
 )
 FOREVER_US: Final[Micros] = 1 << 62
 get_time: Final = attrgetter("at_us")
-EventT = TypeVar("EventT", bound=e.Event)
 
 
 class UsedEventFilter:
@@ -101,7 +100,9 @@ class LiveRun:
             return speed.since_us
         return speed.since_us + int((lab_us - speed.lab_us) / speed.pace)
 
-    def find(self, kind: type[EventT], after_us: Micros = -1, until_us: Micros = FOREVER_US) -> list[EventT]:
+    def find[EventT: e.Event](
+        self, kind: type[EventT], after_us: Micros = -1, until_us: Micros = FOREVER_US
+    ) -> list[EventT]:
         """Return the events of one type in a period."""
         events = self._events_by_type.get(kind, [])
         first = bisect_right(events, after_us, key=get_time)

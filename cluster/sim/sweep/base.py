@@ -7,7 +7,7 @@ import hashlib
 import time
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from itertools import chain
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import msgspec
 
@@ -25,9 +25,6 @@ FAILURES_MAX = 100
 class _HashedOutcome(Protocol):
     @property
     def trace_hash(self) -> str: ...
-
-
-OutcomeT = TypeVar("OutcomeT", bound=_HashedOutcome)
 
 
 class BaseTotals(msgspec.Struct):
@@ -73,7 +70,7 @@ class BaseTotals(msgspec.Struct):
             total.merge(result)
 
 
-def collect_outcomes(
+def collect_outcomes[OutcomeT: _HashedOutcome](
     chunks: Iterator[list[OutcomeT]],
     totals: BaseTotals,
     add: Callable[[OutcomeT], None],

@@ -8,7 +8,7 @@ A cache holds one result per function, or one per node.
 
 from collections.abc import Callable
 from functools import wraps
-from typing import Concatenate, ParamSpec, Protocol, TypeVar
+from typing import Concatenate, Protocol
 
 from cluster.core.types import NodeId
 
@@ -20,13 +20,7 @@ class HasNode(Protocol):
     def node(self) -> NodeId: ...
 
 
-Argument = TypeVar("Argument")
-Report = TypeVar("Report", bound=HasNode)
-OtherParameters = ParamSpec("OtherParameters")
-Result = TypeVar("Result")
-
-
-def memoize_last(function: Callable[[Argument], Result]) -> Callable[[Argument], Result]:
+def memoize_last[Argument, Result](function: Callable[[Argument], Result]) -> Callable[[Argument], Result]:
     """Cache the result for as long as the function is called with the same object."""
     cache: list[tuple[Argument, Result]] = []
 
@@ -38,7 +32,7 @@ def memoize_last(function: Callable[[Argument], Result]) -> Callable[[Argument],
     return wraps(function)(wrapper)
 
 
-def memoize_last_per_node(
+def memoize_last_per_node[Report: HasNode, **OtherParameters, Result](
     function: Callable[Concatenate[Report, OtherParameters], Result],
 ) -> Callable[Concatenate[Report, OtherParameters], Result]:
     """Cache one result for each node. The node is the `node` attribute of the function's first argument.

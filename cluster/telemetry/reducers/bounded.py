@@ -1,11 +1,6 @@
 """Helpers that truncate text and evict old entries, so that a `ClusterView` has a bounded size."""
 
-from typing import TypeVar
-
 from cluster.telemetry.reducers.log_lines import KEY_EVENT_KINDS, LINE_CHARS_MAX, LOG_LINES_MAX, LogLine
-
-Key = TypeVar("Key")
-Value = TypeVar("Value")
 
 
 def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
@@ -27,6 +22,6 @@ def truncate_line(text: str) -> str:
     return text if len(text) <= LINE_CHARS_MAX else f"{text[: LINE_CHARS_MAX - 1]}…"
 
 
-def keep_newest(items: dict[Key, Value], limit: int) -> dict[Key, Value]:
+def keep_newest[Key, Value](items: dict[Key, Value], limit: int) -> dict[Key, Value]:
     """Return the last `limit` items of a dict."""
     return items if len(items) <= limit else dict(list(items.items())[-limit:])

@@ -185,7 +185,7 @@ def _describe_witness(witness: Witness, cited: tuple[CitedOperation, ...]) -> tu
     start = _unquote(witness.value_before) if isinstance(witness.value_before, str) else None
     omitted = format_count(witness.omitted_count, "operation")
     heading = f"key {_unquote(witness.key)}, initial value: {start or 'none'}; {omitted} omitted"
-    return (heading, *map(_describe_entry, witness.operations, cited))
+    return (heading, *map(_describe_entry, witness.operations, cited, strict=True))
 
 
 def _describe_entry(entry: WitnessOperation, cited: CitedOperation) -> str:

@@ -5,7 +5,7 @@ from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from io import BytesIO
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from cluster.server_file.passwords import MASK
 from cluster.text.phrases import format_count
@@ -17,7 +17,6 @@ from cluster.user_systems.decoding.sql_steps import NAME_BYTES_MAX, Step
 from cluster.user_systems.decoding.stream import Reading, Stream
 from cluster.user_systems.decoding.values import VALUE_CHARS_MAX, format_value, qualify_column, shorten
 
-_T = TypeVar("_T")
 _Columns = list[tuple[str, int]]  # each name and type
 
 _ENCRYPTION_REQUESTS = (80877103, 80877104)  # SSL and GSS
@@ -333,7 +332,7 @@ def _read_message(stream: Stream, kinds: bytes) -> Reading[tuple[bytes, _Message
     return header[:1], _Message((yield from stream.read(int.from_bytes(header[1:], signed=True) - 4)))
 
 
-def _remember(table: dict[bytes, _T], name: bytes, value: _T) -> None:
+def _remember[T](table: dict[bytes, T], name: bytes, value: T) -> None:
     table.pop(name[:NAME_BYTES_MAX], None)
     table[name[:NAME_BYTES_MAX]] = value
     if len(table) > _NAMES_MAX:

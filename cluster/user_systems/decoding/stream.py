@@ -5,10 +5,9 @@ if the data makes no sense.
 """
 
 from collections.abc import Generator
-from typing import Final, TypeAlias, TypeVar
+from typing import Final
 
-_T = TypeVar("_T")
-Reading: TypeAlias = Generator[None, None, _T]
+type Reading[T] = Generator[None, None, T]
 
 KEPT_BYTES_MAX: Final = 16 * 1024  # of one message or value; enough for an ORM's statement with its column list
 _LINE_BYTES_MAX = 64 * 1024  # Redis has this limit for an inline command, and HTTP servers have lower ones

@@ -8,7 +8,7 @@ import socket
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import ExitStack
 from enum import StrEnum
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from cluster.runtime.platform.socket_owners import TcpAddress
 from cluster.runtime.platform.sockets import set_connection_option
@@ -31,14 +31,12 @@ class Refusal(StrEnum):
     PORT_TAKEN = "port_taken"
 
 
-_Relay = TypeVar("_Relay", bound=Relay)
-
 Address = TcpAddress | str  # a string is the path of a Unix socket
 # Takes an accepted socket and its peer address. Returns its relay, a reason to reset it, or None to close it.
-Admit = Callable[[socket.socket, TcpAddress], Awaitable[_Relay | Refusal | None]]
+type Admit[RelayT: Relay] = Callable[[socket.socket, TcpAddress], Awaitable[RelayT | Refusal | None]]
 
 
-class FrontEnd(Generic[_Relay]):
+class FrontEnd[RelayT: Relay]:
     """The sockets and tasks of one proxy. Call `close` before leaving the task group.
 
     Attributes:
@@ -46,7 +44,7 @@ class FrontEnd(Generic[_Relay]):
     """
 
     def __init__(self, tasks: asyncio.TaskGroup, connections_max: int, on_refused: Callable[[Refusal], None]) -> None:
-        self.connections: set[_Relay] = set()
+        self.connections: set[RelayT] = set()
         self._task_group = tasks
         self._connections_max = connections_max
         self._on_refused = on_refused
@@ -54,14 +52,14 @@ class FrontEnd(Generic[_Relay]):
         self._admitting: set[socket.socket] = set()
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def listen(self, address: Address, admit: Admit[_Relay]) -> socket.socket:
+    def listen(self, address: Address, admit: Admit[RelayT]) -> socket.socket:
         """Accept connections at `address`, and return the listening socket. Raise `OSError` if binding fails."""
         family = socket.AF_UNIX if isinstance(address, str) else socket.AF_INET
         listening = create_listener(address, socket.socket(family))
         self.accept_on(listening, admit)
         return listening
 
-    def accept_on(self, listening: socket.socket, admit: Admit[_Relay]) -> None:
+    def accept_on(self, listening: socket.socket, admit: Admit[RelayT]) -> None:
         """Take over a socket from `create_listener`."""
         self._listening.add(listening)
         self._start_accepting(listening, admit)
@@ -99,11 +97,11 @@ class FrontEnd(Generic[_Relay]):
         while self._admitting:
             self._admitting.pop().close()
 
-    def _start_accepting(self, listening: socket.socket, admit: Admit[_Relay]) -> None:
+    def _start_accepting(self, listening: socket.socket, admit: Admit[RelayT]) -> None:
         if listening in self._listening:
             asyncio.get_running_loop().add_reader(listening, self._accept, listening, admit)
 
-    def _accept(self, listening: socket.socket, admit: Admit[_Relay]) -> None:
+    def _accept(self, listening: socket.socket, admit: Admit[RelayT]) -> None:
         try:
             accepted, source = listening.accept()
         except BlockingIOError, ConnectionAbortedError:
@@ -121,7 +119,7 @@ class FrontEnd(Generic[_Relay]):
             self._admitting.add(accepted)
             self.start(self._relay_if_admitted(accepted, source, admit))
 
-    async def _relay_if_admitted(self, accepted: socket.socket, source: TcpAddress, admit: Admit[_Relay]) -> None:
+    async def _relay_if_admitted(self, accepted: socket.socket, source: TcpAddress, admit: Admit[RelayT]) -> None:
         outcome = await admit(accepted, source)
         self._admitting.remove(accepted)
         if outcome is None:
@@ -131,7 +129,7 @@ class FrontEnd(Generic[_Relay]):
         else:
             await self._attach(accepted, outcome)
 
-    async def _attach(self, accepted: socket.socket, connection: _Relay) -> None:
+    async def _attach(self, accepted: socket.socket, connection: RelayT) -> None:
         self.connections.add(connection)
         if accepted.family == socket.AF_INET:
             set_connection_option(accepted, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

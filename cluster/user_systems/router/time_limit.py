@@ -12,12 +12,10 @@ import traceback
 from collections.abc import Callable
 from concurrent.futures import Future
 from types import FrameType
-from typing import Final, TypeVar
+from typing import Final
 
 _TICK_S: Final = 0.1
 _REAL_TIME_FACTOR: Final = 5
-
-Result = TypeVar("Result")
 
 
 class TimeLimitExceeded(BaseException):
@@ -28,14 +26,14 @@ class TimeLimitExceeded(BaseException):
         self.stack = traceback.extract_stack(frame)
 
 
-def call_with_limit(function: Callable[[], Result], cpu_limit_s: float) -> Result:
+def call_with_limit[Result](function: Callable[[], Result], cpu_limit_s: float) -> Result:
     """Return the result of `function`, or raise its exception or `TimeLimitExceeded`."""
     if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGALRM) is not None:
         return _call_with_alarm(function, cpu_limit_s)
     return _call_in_thread(function, cpu_limit_s * _REAL_TIME_FACTOR)
 
 
-def _call_with_alarm(function: Callable[[], Result], cpu_limit_s: float) -> Result:
+def _call_with_alarm[Result](function: Callable[[], Result], cpu_limit_s: float) -> Result:
     """Use a signal, which also interrupts a system call or a regular expression."""
     began_s = time.monotonic()
     began_cpu_s = time.thread_time()
@@ -64,7 +62,7 @@ def _call_with_alarm(function: Callable[[], Result], cpu_limit_s: float) -> Resu
             signal.setitimer(signal.ITIMER_REAL, delay_s, outer_interval_s)
 
 
-def _call_in_thread(function: Callable[[], Result], limit_s: float) -> Result:
+def _call_in_thread[Result](function: Callable[[], Result], limit_s: float) -> Result:
     """Use a thread that can be abandoned. Only real time counts, because macOS has no CPU clock of another thread."""
     result: Future[Result] = Future()
 

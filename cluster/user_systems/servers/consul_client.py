@@ -5,7 +5,6 @@ conditional write.
 """
 
 import urllib.parse
-from typing import TypeVar
 
 import msgspec
 
@@ -14,8 +13,6 @@ from cluster.net import http
 from cluster.net.loopback import Connection, InvalidResponse
 from cluster.user_systems.protocol.message import quote
 from cluster.user_systems.servers.kv_client import RESPONSE_BYTES_MAX, KvClient, RequestFailed
-
-_T = TypeVar("_T")
 
 # Consul rejects invalid, forbidden, unknown and oversized requests before they reach its Raft log.
 _REJECTED = (400, 403, 404, 405, 413)
@@ -62,7 +59,7 @@ class ConsulClient(KvClient):
         return response
 
 
-def _decode(response: http.Response, result_type: type[_T]) -> _T:
+def _decode[T](response: http.Response, result_type: type[T]) -> T:
     if response.status != 200:
         is_rejected = response.status in _REJECTED
         text = f"HTTP {response.status}: {response.body.decode(errors='replace')}"

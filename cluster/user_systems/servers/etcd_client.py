@@ -4,7 +4,7 @@ import asyncio
 import zlib
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -34,8 +34,6 @@ _WATCHED_PREFIX = "watch/"
 _REPLAY_WAIT_S = 0.15  # etcd sends past events to new streams every 100 ms
 _EVENT_WAIT_S = 0.001  # later events stay in the connection's buffer until the next request
 _EVENTS_MAX = 10_000  # for each request, because a line of the history has a size limit
-
-_T = TypeVar("_T")
 
 
 class _KeyValue(msgspec.Struct):
@@ -310,7 +308,7 @@ def _list_changes(values: dict[str, int | None], result: _Result) -> list[Any]:
     ]
 
 
-def _decode(body: bytes, shape: type[_T]) -> _T:
+def _decode[T](body: bytes, shape: type[T]) -> T:
     try:
         return msgspec.json.decode(body, type=shape, strict=False)  # the gateway sends 64-bit integers as strings
     except UNDECODABLE:

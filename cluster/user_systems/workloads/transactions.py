@@ -49,7 +49,9 @@ class RwRegister(Workload):
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         """Return the response's micro-operations, for the history. Raise `InvalidMessage` if they are invalid."""
         micro_ops = take_field(response, "txn", list[tuple[str, Any, Any]], "an array of [f, key, value]")
-        if len(micro_ops) != len(operation.value) or not all(map(_matches_request, operation.value, micro_ops)):
+        if len(micro_ops) != len(operation.value) or not all(
+            map(_matches_request, operation.value, micro_ops, strict=True)
+        ):
             expected = quote_value(operation.value)
             raise InvalidMessage(
                 f"txn_ok must repeat {expected} with the read results filled in, got {quote_value(micro_ops)}"

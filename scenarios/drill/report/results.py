@@ -9,7 +9,6 @@ import hashlib
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
@@ -24,8 +23,6 @@ from scenarios.drill.lab.spec import build_spec
 from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, validate
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec, ScenarioInfo
-
-T = TypeVar("T")
 
 
 class Result(msgspec.Struct, frozen=True):
@@ -133,14 +130,14 @@ def _read_file(path: str, default_person: str) -> Iterator[Result]:
         yield Result(drill.responder_label or names.get(index) or default_person, drill)
 
 
-def _decode_document(text: str, kind: type[T], name: str) -> T:
+def _decode_document[T](text: str, kind: type[T], name: str) -> T:
     try:
         return decode_json(text, kind)
     except DocumentError as error:
         raise UsageError(f"{error.location(name)}: not a saved drill: {error.reason}") from None
 
 
-def _decode_item(item: msgspec.Raw, kind: type[T], location: str) -> T:
+def _decode_item[T](item: msgspec.Raw, kind: type[T], location: str) -> T:
     """Decode one element of a document whose limits `decode_json` has already checked."""
     try:
         return msgspec.json.decode(item, type=kind)

@@ -106,7 +106,7 @@ def split_search_terms(phrase: str) -> list[str]:
     return [normalized] if normalized and is_quoted else normalized.split()
 
 
-def find_matches(texts: Sequence[AnyStr], terms: Sequence[AnyStr]) -> list[int]:
+def find_matches[AnyStr: (bytes, str)](texts: Sequence[AnyStr], terms: Sequence[AnyStr]) -> list[int]:
     """Return the indexes of the texts that contain every term.
 
     If a term is a whole ID in some text, as `p-4` is, it does not match a longer one, such as `p-41`. Otherwise the
@@ -121,7 +121,7 @@ def find_matches(texts: Sequence[AnyStr], terms: Sequence[AnyStr]) -> list[int]:
     return list(indexes)
 
 
-def _find_whole_id(texts: Sequence[AnyStr], term: AnyStr) -> set[int]:
+def _find_whole_id[AnyStr: (bytes, str)](texts: Sequence[AnyStr], term: AnyStr) -> set[int]:
     name = _to_str(term)
     if not _NUMBERED_ID.search(name):
         return set()

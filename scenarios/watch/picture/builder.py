@@ -57,7 +57,9 @@ def build_picture(run: RunView, preferred_subject: str = "", until_ns: int = sys
 def list_run_events(run: RunView) -> list[Event]:
     """Return the events of all subjects. Most frames have no new records, so recent results are reused."""
     inputs = (run.picture_records, run.faults, run.outcome, run.description)
-    events = next((events for known, events in tuple(_recent_events) if all(map(is_, known, inputs))), None)
+    events = next(
+        (events for known, events in tuple(_recent_events) if all(map(is_, known, inputs, strict=True))), None
+    )
     if events is None:
         events = apply_verdict(run, list(list_events(run, find_picture(run.view_spec))))
         _recent_events.append((inputs, events))

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from functools import partial
 from io import StringIO
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import click
 import msgspec
@@ -111,8 +111,6 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
 _UNCHECKED_STATES = "this is a history, so its state lines were not checked; to check them, remove the operations"
 _WORKERS_MAX = 8
 _WORKER_FILE_BYTES_MAX = 16 * MIB
-
-Result = TypeVar("Result")
 
 
 class _Checked(NamedTuple):
@@ -342,7 +340,7 @@ def _print_lines(lines: list[str]) -> None:
 
 
 @contextmanager
-def check_in_workers(check: Callable[[str], Result], paths: Sequence[str]) -> Iterator[Callable[[str], Result]]:
+def check_in_workers[Result](check: Callable[[str], Result], paths: Sequence[str]) -> Iterator[Callable[[str], Result]]:
     """Start to run `check` on `paths`, and provide a replacement for `check` that uses the workers' results.
 
     The replacement waits for the result of one path, and prints what `check` printed in the worker.
@@ -380,6 +378,6 @@ def _is_small_file(path: str) -> bool:
     return path != "-" and os.path.isfile(path) and os.path.getsize(path) <= _WORKER_FILE_BYTES_MAX
 
 
-def _capture_output(check: Callable[[str], Result], path: str) -> tuple[Result, str, str]:
+def _capture_output[Result](check: Callable[[str], Result], path: str) -> tuple[Result, str, str]:
     with redirect_stdout(StringIO()) as output, redirect_stderr(StringIO()) as errors:
         return check(path), output.getvalue(), errors.getvalue()

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Coroutine, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from cluster.core.types import Micros
 from cluster.debugger.debugger import CommandResult, WriteFile
@@ -20,8 +20,6 @@ from tui.modes.picture.formats import add_drawn_formats
 if TYPE_CHECKING:
     from cluster.debugger.built_in.recorded_run import RecordedRun
     from cluster.lab.session.live_debugger import LiveDebugger
-
-T = TypeVar("T")
 
 
 def run_live_commands(
@@ -100,5 +98,5 @@ class _BlockingDebugger:
         """Heal all faults, so that the final checks run before the verdict is reported."""
         self._run_on_lab_thread(self._debugger.heal())
 
-    def _run_on_lab_thread(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def _run_on_lab_thread[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()

@@ -11,7 +11,7 @@ A run's verdict determines the exit code: PASS 0, FAIL 1, VACUOUS 3, ERROR 4.
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 import msgspec
@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from scenarios.verdict.expectations import PairResult
 
 _EXIT_CODE_BY_VERDICT = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONMENT}
-F = TypeVar("F", bound=Callable[..., Any])
 
 
 def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
@@ -90,7 +89,7 @@ class VariantChoice(click.Choice[str]):
         return super().convert(value, param, ctx)
 
 
-def run_options(command: F) -> F:
+def run_options[F: Callable[..., Any]](command: F) -> F:
     """Add the options shared by all commands that run an incident."""
     for option in reversed(_RUN_OPTIONS):
         command = option(command)

@@ -13,7 +13,7 @@ import asyncio
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -49,8 +49,6 @@ _SLICE_MAX_S = 0.5  # a slice that took longer includes a suspension of this pro
 # The diagram is first drawn after this many steps, which is enough for an election. It is then redrawn each time the
 # number of steps doubles.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
-
-_T = TypeVar("_T")
 
 
 class DebugRun(DebugTarget):
@@ -168,7 +166,7 @@ class DebugRun(DebugTarget):
     def can_answer_questions(self) -> bool:
         return isinstance(self._debugger, Debugger)
 
-    async def call(self, work: Callable[[Debugger], _T]) -> _T:
+    async def call[T](self, work: Callable[[Debugger], T]) -> T:
         """Call `work` in a thread with the debugger of a built-in simulation, and then show any new branch."""
         assert isinstance(self._debugger, Debugger), "the caller has checked `can_answer_questions`"
         async with self._debugger_lock:

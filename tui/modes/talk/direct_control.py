@@ -1,7 +1,7 @@
 """Turns the speaker's keys in a simulated picture into a selection, and into actions on it."""
 
 from collections.abc import Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from cluster.commands import Roster, complete, parse
 from cluster.commands.dialect import LAB
@@ -18,7 +18,6 @@ from tui.state import PreviewLine, hints
 
 NODE_VERBS: Final = {"crash-node": "crash", "restart-node": "restart", "time-out-node": "timeout"}
 _EXAMPLES: Final = "put x 1 · get x · via n2 get x · crash leader · partition n1 | n3 · heal"
-_T = TypeVar("_T")
 
 
 def select_message(view: TalkView, scene: Scene, offset: int) -> SentMessage:
@@ -44,7 +43,7 @@ def select_node(view: TalkView, offset: int) -> str:
     return _cycle([node.node for node in view.picture.frame.nodes], view.selected_node, offset)
 
 
-def _cycle(choices: Sequence[_T], current: object, offset: int) -> _T:
+def _cycle[T](choices: Sequence[T], current: object, offset: int) -> T:
     if current in choices:
         return choices[(choices.index(current) + offset) % len(choices)]
     return choices[0 if offset > 0 else -1]

@@ -98,7 +98,11 @@ def _validate_steps(operation: Operation, write_name: str) -> Sequence[Any]:
     if operation.outcome != "ok":
         return request
     result = _pad_steps(operation.result)
-    if not is_array(result) or len(result) != len(request) or not all(map(_matches_request, result, request)):
+    if (
+        not is_array(result)
+        or len(result) != len(request)
+        or not all(map(_matches_request, result, request, strict=True))
+    ):
         expected = f"the steps of the request on line {operation.line}, with the read results filled in"
         raise malformed_value(operation.completion_line, "transaction result", operation.result, expected)
     return result

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from heapq import merge
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -18,10 +18,8 @@ from cluster.debugger.user_systems.requests.queries import EntryMatch
 from cluster.debugger.user_systems.requests.timeline import Entry
 from cluster.debugger.user_systems.run import ObservedRun
 
-_RunT = TypeVar("_RunT", bound=ObservedRun)
 
-
-class RequestDebugger(ReadOnlyDebugger[_RunT]):
+class RequestDebugger[RunT: ObservedRun](ReadOnlyDebugger[RunT]):
     """Its position can be a request or a response within the current step."""
 
     @property

@@ -218,7 +218,9 @@ def check_servers(repro: ProgramRepro, program: Program) -> None:
     if file is None or outline is None:
         noun = kind_of(outline).noun
         raise UsageError(f"this repro needs the {noun} {repro.program.command}, not {program.identity.command}")
-    if len(file.servers) != len(outline.servers) or not all(map(_can_replay, outline_servers(file), outline.servers)):
+    if len(file.servers) != len(outline.servers) or not all(
+        map(_can_replay, outline_servers(file), outline.servers, strict=True)
+    ):
         raise UsageError(
             f"{file.path} does not match the repro, which needs the servers {', '.join(outline.names)} "
             f"with the ports, clients, role probes and actions that they had in {outline.path}"

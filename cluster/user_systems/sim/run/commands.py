@@ -9,7 +9,7 @@ import itertools
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -43,8 +43,6 @@ from cluster.user_systems.sim.run.parts import Actions, Nodes, RunEngine, find_e
 from cluster.user_systems.sim.run.strikes import StrikeQueue, shorten_fault
 from cluster.user_systems.sim.setup import ProgramSetup, parse_lines
 from cluster.user_systems.targets import MachineFault, kind_of
-
-_StrikerT = TypeVar("_StrikerT", bound=StrikeQueue)
 
 _SCRIPT_ISSUER = "script"
 _CRASH_WAIT_US: Micros = SECOND
@@ -103,7 +101,7 @@ class _SimulatedFaults(FaultLifecycle):
         self._nodes.start(nodes)
 
 
-class CommandRunner(Generic[_StrikerT]):
+class CommandRunner[StrikerT: StrikeQueue]:
     """Call `begin` when the nodes are ready, `advance` at every step, and `stop` before the final reads.
 
     Attributes:
@@ -122,7 +120,7 @@ class CommandRunner(Generic[_StrikerT]):
         checkers: UserNodeCheckers,
         events: EventHub,
         clock: Clock,
-        create_striker: Callable[[ProgramSetup, Callable[[ScriptLine], int], Callable[[int], None]], _StrikerT],
+        create_striker: Callable[[ProgramSetup, Callable[[ScriptLine], int], Callable[[int], None]], StrikerT],
         aims: Aims | None = None,
     ) -> None:
         self._setup = setup

@@ -24,7 +24,7 @@ Invariants:
 from collections import Counter, defaultdict
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import closing
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -57,8 +57,6 @@ _LEAD_US: Micros = 300 * MS  # before the first fault, for a few writes
 _AFTERMATH_US: Micros = 2 * SECOND  # an aimed fault can wait a second for its request, and a retry follows it
 _LONG_US: Micros = 30 * SECOND  # only a pause that outlasts a lease is this long
 _FEW_FAULTS = 4  # most bugs need no more
-
-_Item = TypeVar("_Item")
 
 
 def scale_budget(outcome: ProgramOutcome) -> int:
@@ -470,10 +468,10 @@ def _remove_operations(search: Shrinker) -> None:
 # ---- delta debugging ------------------------------------------------------------------------------------------------
 
 
-def _remove_items(
-    list_items: Callable[[], Sequence[_Item]],
-    try_items: Callable[[Iterable[Sequence[_Item]]], int | None],
-    spared: Container[_Item] = (),
+def _remove_items[Item](
+    list_items: Callable[[], Sequence[Item]],
+    try_items: Callable[[Iterable[Sequence[Item]]], int | None],
+    spared: Container[Item] = (),
 ) -> None:
     """Try removing each half of the items, then each quarter, and so on. Remove the `spared` ones only singly."""
     size = len(list_items()) + 1
@@ -485,10 +483,10 @@ def _remove_items(
         _remove_groups([removable[start : start + size] for start in starts], list_items, try_items)
 
 
-def _remove_groups(
-    groups: Sequence[Sequence[_Item]],
-    list_items: Callable[[], Sequence[_Item]],
-    try_items: Callable[[Iterable[Sequence[_Item]]], int | None],
+def _remove_groups[Item](
+    groups: Sequence[Sequence[Item]],
+    list_items: Callable[[], Sequence[Item]],
+    try_items: Callable[[Iterable[Sequence[Item]]], int | None],
 ) -> None:
     while groups:
         index = try_items([item for item in list_items() if item not in group] for group in map(set, groups))

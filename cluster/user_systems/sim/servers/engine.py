@@ -5,7 +5,7 @@ import contextvars
 import itertools
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -40,8 +40,6 @@ from cluster.user_systems.sim.servers.sandbox import Sandbox, without_time_zone
 from cluster.user_systems.sim.setup import ProgramSetup
 
 _ADAPTER_RESTART_US: Final[Micros] = SECOND  # as in real time
-
-T = TypeVar("T")
 
 
 class _AdapterChannel:
@@ -143,7 +141,7 @@ class ServerEngine:
         async with self._tasks:
             await self.loop.create_future()
 
-    def observe(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def observe[T](self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         return self._observer.run(self._tasks.create_task, coroutine)
 
     def close(self) -> None:

@@ -22,7 +22,7 @@ Settings for a bounded counter:
 """
 
 import asyncio
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -31,10 +31,8 @@ from scenarios.incidents.convergence.pn_counter_oversell.shop_database import Sh
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Handler, OutcomeUnknown, RequestNotSent, RpcClient
 
-CounterT = TypeVar("CounterT", PnCounter, BoundedCounter)
 
-
-class Replica(Generic[CounterT]):
+class Replica[CounterT: (PnCounter, BoundedCounter)]:
     """One shop's replica of the stock counter. `initial_counter` is used only if the database has no saved state."""
 
     def __init__(self, process: Process, database: ShopDatabase, initial_counter: CounterT) -> None:

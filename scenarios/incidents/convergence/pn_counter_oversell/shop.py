@@ -25,7 +25,6 @@ from scenarios.incidents.convergence.pn_counter_oversell.counters import Bounded
 from scenarios.incidents.convergence.pn_counter_oversell.raft_inventory import RaftInventory
 from scenarios.incidents.convergence.pn_counter_oversell.replicated import (
     BoundedCounterReplica,
-    CounterT,
     PnCounterReplica,
 )
 from scenarios.incidents.convergence.pn_counter_oversell.shop_database import ShopDatabase
@@ -103,7 +102,9 @@ async def _open_central_inventory(process: Process) -> CentralInventory | None:
     return None
 
 
-def _with_initial_stock(counter: CounterT, units_by_shop: dict[str, int]) -> CounterT:
+def _with_initial_stock[CounterT: (PnCounter, BoundedCounter)](
+    counter: CounterT, units_by_shop: dict[str, int]
+) -> CounterT:
     """Return the counter with every shop's initial allocation added."""
     for shop, count in units_by_shop.items():
         counter = counter.increment(shop, count)

@@ -12,7 +12,7 @@ a failed `acquire` deletes its key again.
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from redis.exceptions import RedisError
 
@@ -26,7 +26,6 @@ TIMEOUT_S = 0.5
 WAIT_MS = 100  # how long a write waits for the replica's acknowledgment
 _ADD_LOG_ENTRY = "return redis.call('sadd', KEYS[1], ARGV[1])"
 _READ_LOG = "return redis.call('smembers', KEYS[1])"
-T = TypeVar("T")
 
 
 class NoPrimary(FaultlineError):
@@ -106,7 +105,7 @@ class RedisLeaderStore:
 
         return await self._run_on_primary(write)
 
-    async def _run_on_primary(self, request: Callable[[RedisClient], Awaitable[T]]) -> T:
+    async def _run_on_primary[T](self, request: Callable[[RedisClient], Awaitable[T]]) -> T:
         """Run `request` on the primary. Check the role on every call, since clients are not notified of failovers."""
         for server in tuple(self._servers):
             try:

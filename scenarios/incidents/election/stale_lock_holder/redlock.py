@@ -12,7 +12,6 @@ Source: "Distributed Locks with Redis", the algorithm for N servers.
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Iterable
-from typing import TypeVar
 
 from redis.exceptions import RedisError
 
@@ -27,7 +26,6 @@ _DRIFT_MS = 2
 # A call to one server times out after `TIMEOUT_S`, or after `_TIMEOUT_FRACTION` of the lock TTL if that is shorter.
 TIMEOUT_S = 0.5
 _TIMEOUT_FRACTION = 0.25
-T = TypeVar("T")
 
 
 class Redlock:
@@ -78,7 +76,7 @@ class Redlock:
         for server in self._servers:
             await server.close()
 
-    async def _call_all(self, call: Callable[[RedisLock], Awaitable[T]], ttl_ms: float = math.inf) -> list[T | None]:
+    async def _call_all[T](self, call: Callable[[RedisLock], Awaitable[T]], ttl_ms: float = math.inf) -> list[T | None]:
         """Call all servers concurrently. The result is None for a server that fails or times out."""
         timeout_s = min(TIMEOUT_S, ttl_ms * _TIMEOUT_FRACTION / 1_000)
 

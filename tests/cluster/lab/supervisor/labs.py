@@ -10,7 +10,6 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 import psutil
@@ -31,8 +30,6 @@ DEADLINE_S = 60.0  # generous: on a loaded machine a lab can be ten times slower
 STABLE_LEADER = Policy(
     raft=msgspec.structs.replace(PROFILES["wan"].raft, heartbeat_us=50 * MS), freeze_gap_us=5 * SECOND
 )
-
-E = TypeVar("E")
 
 
 class Listener:
@@ -109,7 +106,7 @@ class Listener:
         number = (await self.order(text)).answer.split()[0]
         return next(begun for begun in self.all_of(FaultBegan) if f"#{begun.id}" == number)
 
-    def all_of(self, kind: type[E]) -> list[E]:
+    def all_of[E](self, kind: type[E]) -> list[E]:
         return [event for event in self.heard if isinstance(event, kind)]
 
     @property

@@ -55,7 +55,11 @@ class _ResultCache:
         `sources` are the inputs of `compute`. The result is outdated if any of them is a different object than before.
         """
         cached_sources, result = self._results.pop(key, ((), None))
-        if result is None or len(sources) != len(cached_sources) or any(map(operator.is_not, sources, cached_sources)):
+        if (
+            result is None
+            or len(sources) != len(cached_sources)
+            or any(map(operator.is_not, sources, cached_sources, strict=True))
+        ):
             result = compute()
         self._results[key] = sources, result
         if len(self._results) > CACHED_RESULTS_MAX:

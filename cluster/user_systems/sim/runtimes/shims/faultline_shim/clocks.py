@@ -85,7 +85,7 @@ def _now(cls: type[dt.datetime], tz: dt.tzinfo | None = None) -> dt.datetime:
 
 
 def _utcnow(cls: type[dt.datetime]) -> dt.datetime:
-    return _now(cls, dt.timezone.utc).replace(tzinfo=None)  # noqa: UP017 - `datetime.UTC` needs 3.11
+    return _now(cls, dt.timezone.utc).replace(tzinfo=None)
 
 
 def install() -> None:

@@ -216,7 +216,7 @@ class _Watch:
         # A log is long and changes at its end, so neither copy nor send the entries that it keeps.
         kept = 0
         if self.name == "log" and type(value) is type(earlier) is list:
-            pairs = enumerate(zip(value, earlier))  # noqa: B905 - Python 3.9 has no `strict`
+            pairs = enumerate(zip(value, earlier))
             kept = next((index for index, (new, old) in pairs if new != old), min(len(value), len(earlier)))
         self.value = earlier[:kept] + _Converter().convert(value[kept:]) if kept else _Converter().convert(value)
         if type(self.value) is type(earlier) and self.value == earlier:
