@@ -37,11 +37,12 @@ def _start() -> None:
     # Change `sys.path` itself, so that child processes that inherit it import the same packages.
     sys.path[:] = [str(root), *sys.path, *filter(None, os.environ.get(SEARCHED_LAST, "").split(os.pathsep))]
     gc.disable()  # imports create long-lived objects, and scanning them takes a fifth of the startup time
+    # Only now is the import path complete.
     if _opens_a_lab(sys.argv[1:]):
-        from cluster.processes import prestart
+        from cluster.processes import prestart  # noqa: PLC0415
 
         prestart.start("cluster.supervisor_main")
-    from tui.cli import main as command_line
+    from tui.cli import main as command_line  # noqa: PLC0415
 
     gc.freeze()
     gc.enable()

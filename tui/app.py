@@ -57,6 +57,8 @@ from tui.widgets.borders import make_printable
 from tui.widgets.control_filter import CONTROL_FILTER
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
+lazy from tui.shell.help.help_screen import HelpScreen  # not needed for the first frame
+lazy from tui.shell.menu import MenuScreen  # not needed for the first frame
 
 if TYPE_CHECKING:
     from tui.shell.menu import MenuEntry
@@ -451,8 +453,6 @@ class FaultlineApp(App[None]):
             case "palette":
                 self.action_command_palette()
             case "help":
-                from tui.shell.help.help_screen import HelpScreen  # not needed for the first frame
-
                 self.push_screen(
                     HelpScreen(self._theme_styles, self.painter, self.modes, lambda: self.store.ui),
                     self.keyboard.run_help_entry,
@@ -470,8 +470,6 @@ class FaultlineApp(App[None]):
         self.request_frame()
 
     def open_menu(self, query: str = "", *, is_standalone: bool = False) -> None:
-        from tui.shell.menu import MenuScreen  # not needed for the first frame
-
         menu = MenuScreen(
             self._theme_styles,
             self.painter,

@@ -24,6 +24,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
+lazy import asyncio
 
 import msgspec
 
@@ -274,8 +275,6 @@ def decode[T](value: object, result_type: type[T]) -> T:
 
 async def wait_for(future: Future[Any]) -> None:
     """Wait until another thread resolves `future`, under asyncio or Trio."""
-    import asyncio
-
     try:
         call_soon = asyncio.get_running_loop().call_soon_threadsafe
         done = asyncio.Event()

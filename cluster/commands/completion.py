@@ -20,6 +20,7 @@ from cluster.commands.verb import ANY_DISK_MODE, ANY_FAULT_ID, ANY_NON_VOTER, AN
 from cluster.commands.verbs import VERBS, find_leading_verb
 from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError
+lazy from cluster.commands.verbs import user_node_tables
 
 COMPLETIONS_MAX = 30
 _LAST_WORD = re.compile(r"[^\s,|>]*\Z")
@@ -64,8 +65,6 @@ def verbs_of(dialect: Dialect) -> tuple[Verb, ...]:
     """Return the verbs that this kind of lab accepts."""
     if not dialect.has_user_nodes:
         return VERBS
-    from cluster.commands.verbs import user_node_tables
-
     return user_node_tables.SERVER_VERBS if dialect.is_servers else user_node_tables.MESSAGE_NODE_VERBS
 
 

@@ -25,6 +25,7 @@ from cluster.commands.verbs.processes import POWER_VERB
 from cluster.commands.words import ParseError, Word, did_you_mean, incomplete_command, invalid_word, merge_words, split
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
+lazy from cluster.commands.verbs import user_node_tables, user_nodes
 
 # Words that are too ambiguous to accept as aliases, with the command to suggest for each.
 _SUGGESTED_VERBS = {
@@ -96,8 +97,6 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
 
 
 def _find_user_node_verb(name: str, arguments: list[Word]) -> Verb | None:
-    from cluster.commands.verbs import user_node_tables, user_nodes
-
     if name == POWER_VERB.verb:
         return POWER_VERB
     if name == "dup" and (not arguments or user_nodes.is_message_id(arguments[0])):
@@ -166,8 +165,6 @@ def _suggest_verb(verb: str, dialect: Dialect) -> str:
         )
     suggested = _SUGGESTED_VERBS.get(verb.lower())
     if dialect.has_user_nodes and suggested not in ("pause", "resume", "crash", "heal"):
-        from cluster.commands.verbs import user_node_tables
-
         return did_you_mean(
             verb,
             user_node_tables.SERVER_VERBS_BY_SPELLING

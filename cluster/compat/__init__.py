@@ -19,6 +19,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 from cluster.compat import patches
+lazy from cluster.compat import resolver
 
 _hooked_packages: set[str] = set()
 
@@ -45,8 +46,6 @@ class _MovedModuleFinder:
     def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
         if name.partition(".")[0] not in _hooked_packages:
             return None
-        from cluster.compat import resolver
-
         return resolver.find_moved_module(name)
 
 
@@ -94,14 +93,10 @@ def _find_old_name(module: ModuleType, exported: Sequence[str] | None, name: str
     # The import system probes for `__path__`, and `from package import module` looks for an attribute before importing.
     if name.startswith("_") or (isinstance(module, _Package) and module_exists(f"{module.__name__}.{name}")):
         raise missing_attribute(module, name)
-    from cluster.compat import resolver
-
     return resolver.find_old_name(module, name)
 
 
 def _list_exported_names(module: ModuleType, exported: Sequence[str] | None) -> list[str]:
-    from cluster.compat import resolver
-
     if exported is None:
         exported = [name for name in vars(module) if not name.startswith("_")]
     return [*exported, *resolver.list_old_names(module)]

@@ -10,6 +10,9 @@ from enum import EnumType
 from functools import wraps
 from types import MemberDescriptorType, ModuleType
 from typing import TYPE_CHECKING, Any
+lazy import inspect
+lazy from inspect import Parameter
+lazy from pkgutil import resolve_name
 
 from cluster.compat import index
 
@@ -48,8 +51,6 @@ class OldMember:
         delattr(instance, self.target)
 
     def _adapter(self) -> Any:
-        from pkgutil import resolve_name
-
         return resolve_name(self.target)
 
 
@@ -119,7 +120,6 @@ def _find_owner(module: ModuleType, path: str) -> tuple[object, str]:
 
 def accept_keywords(function: Callable[..., Any], keywords: Mapping[str, str]) -> Callable[..., Any]:
     """Wrap a function so that it also accepts old keywords. `keywords` maps each of them to the current one."""
-    import inspect
 
     @wraps(function)
     def call(*args: object, **kwargs: object) -> object:
@@ -159,8 +159,6 @@ def to_current[T](value: T) -> T:
 
 def add_keywords(signature: Signature, keywords: Mapping[str, str]) -> Signature:
     """Add the old keywords to a signature, as optional keyword-only parameters."""
-    from inspect import Parameter
-
     old = [
         Parameter(name, Parameter.KEYWORD_ONLY, default=...) for name in keywords if name not in signature.parameters
     ]

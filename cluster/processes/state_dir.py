@@ -5,6 +5,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+lazy import platformdirs
+
 from cluster.processes.rundir import base_dir, is_utf8
 
 
@@ -25,8 +27,6 @@ def state_home() -> Path | None:
 
 
 def _state_path() -> Path | None:
-    import platformdirs
-
     return user_dir(platformdirs.user_state_path)
 
 

@@ -3,11 +3,12 @@
 import asyncio
 from collections.abc import Callable
 
+lazy import uvloop
+
 
 def loop_factory() -> Callable[[], asyncio.AbstractEventLoop]:
     """Return uvloop's event loop factory if it is installed, otherwise asyncio's."""
     try:
-        import uvloop
+        return uvloop.new_event_loop
     except ImportError:
         return asyncio.new_event_loop
-    return uvloop.new_event_loop

@@ -55,6 +55,7 @@ from cluster.telemetry.event_types.servers import count_ports
 from cluster.telemetry.events import SupervisorTick
 from cluster.telemetry.specs import LabSpec, StartupFailed, StartupSucceeded
 from cluster.text.phrases import format_count
+lazy from cluster.server_file.host import switches_user  # a built-in lab starts faster without it
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2
@@ -144,8 +145,6 @@ def _allocate_resources(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack)
         node_ports = allocated.ports
     server_ports: tuple[int, ...] = ()
     if spec.user_nodes is not None and spec.user_nodes.servers is not None:
-        from cluster.server_file.host import switches_user  # a built-in lab starts faster without it
-
         allocated = ports.allocate(count_ports(spec.user_nodes.servers))
         stack.callback(allocated.close)
         server_ports = allocated.ports
@@ -205,11 +204,9 @@ async def _serve(
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
     else:
-        with imports_without_gc():
-            from cluster.user_systems.live.executor import (
-                UserNodeExecutor,
-            )  # a built-in lab starts faster without these
-            from cluster.user_systems.live.lab import UserNodeLab
+        with imports_without_gc():  # a built-in lab starts faster without these
+            from cluster.user_systems.live.executor import UserNodeExecutor  # noqa: PLC0415
+            from cluster.user_systems.live.lab import UserNodeLab  # noqa: PLC0415
 
         lab = UserNodeLab(
             spec, resources, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterator
 from itertools import accumulate
 from typing import Any
+lazy import tomllib  # node processes import this module, and read no TOML
 
 import msgspec
 
@@ -61,8 +62,6 @@ class TomlSyntaxError(DocumentError):
 
 def parse_toml(text: str) -> dict[str, Any]:
     """Parse a TOML document. Raise `DocumentError` if it is malformed or exceeds a limit."""
-    import tomllib  # node processes import this module, and read no TOML
-
     last_statement_line = _scan_toml(text)
     try:
         document = tomllib.loads(text)

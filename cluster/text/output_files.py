@@ -9,6 +9,7 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+lazy import tempfile
 
 
 def write_atomically(path: Path, data: bytes) -> None:
@@ -28,8 +29,6 @@ def write_atomically(path: Path, data: bytes) -> None:
 
 def require_writable(file: str) -> None:
     """Raise `OSError` unless `write_atomically` can write the file. Call it before the work that produces the data."""
-    import tempfile  # a slow import
-
     path = Path(file)
     if path.is_dir() or file.endswith(os.sep):
         raise OSError(errno.EISDIR, os.strerror(errno.EISDIR))

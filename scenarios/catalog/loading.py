@@ -5,6 +5,7 @@ import random
 from pathlib import Path
 from types import ModuleType
 from typing import Any, Protocol, cast
+lazy from traceback import extract_tb
 
 import msgspec
 
@@ -79,8 +80,6 @@ def _import_incident_module(name: str, required_names: tuple[str, ...]) -> Modul
 
 def _describe_import_error(file: Path, error: BaseException) -> str:
     """Describe a failed import in one line, citing the innermost stack frame in the incident's own files."""
-    from traceback import extract_tb
-
     locations = [(frame.filename, frame.lineno) for frame in extract_tb(error.__traceback__)]
     message = str(error)
     if isinstance(error, SyntaxError):

@@ -16,6 +16,8 @@ from typing import Any, Protocol
 from cluster.core.errors import UsageError
 from scenarios.kit.delivery import Delivery as Delivery
 from scenarios.kit.process import Process
+lazy from scenarios.kit.mqtt_bus import MqttBus
+lazy from scenarios.kit.redis_bus import PubSubBus, StreamBus
 
 
 class Bus(Protocol):
@@ -48,15 +50,10 @@ async def open_bus(process: Process, kind: str, *, qos: int, auto_ack: bool) -> 
         UsageError: The combination of `kind` and `qos` is not supported.
         EnvironmentFailed: The server is unreachable.
     """
-    # Import lazily, so that only incidents with this backend pay for loading its client library.
     bus: Any
     if kind == "mqtt":
-        from scenarios.kit.mqtt_bus import MqttBus
-
         bus = MqttBus(process.backends[kind][0], process.key_prefix, process.name, qos=qos, auto_ack=auto_ack)
     elif kind == "redis" and qos < 2:
-        from scenarios.kit.redis_bus import PubSubBus, StreamBus
-
         url = process.backends[kind][0]
         prefix = process.key_prefix
         bus = StreamBus(url, prefix, process.name, auto_ack=auto_ack) if qos else PubSubBus(url, prefix)

@@ -39,6 +39,7 @@ from scenarios.kit.idempotency import IdempotencyGuard, MemoryStore, SqlStore, S
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, STALE, serve
+lazy from scenarios.kit.redis_idempotency import RedisStore
 
 DAY_MS = 86_400_000.0
 # Excluded from the request fingerprint, because they can differ between attempts at the same operation.
@@ -77,9 +78,6 @@ async def _build_idempotency_guard(process: Process, db: sqlite3.Connection) -> 
     sql = SqlStore(db, unique=args.get("concurrent") == "unique_key")
     ttl_ms = args.get("key_ttl_ms", DAY_MS)
     if args["store"] == "redis":
-        # Import lazily: loading the Redis client takes about 250 ms.
-        from scenarios.kit.redis_idempotency import RedisStore
-
         store: idempotency.Store = await RedisStore.open(process.backends["redis"][0], process.key_prefix, ttl_ms)
     else:
         store = MemoryStore() if args["store"] == "memory" else sql

@@ -8,13 +8,12 @@ verdict's JSON. Keys never change, so that scripts keep working when a label is 
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
+lazy import tomllib  # incident processes import this package, and read no TOML
 
 
 @cache
 def load_labels() -> dict[str, dict[str, str]]:
     """Return the displayed label of each stored key, by incident slug."""
-    import tomllib  # incident processes import this package, and read no TOML
-
     return tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))
 
 

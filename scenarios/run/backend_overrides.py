@@ -13,6 +13,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.backends.address import parse_urls
 from scenarios.backends.group import INSTALLED_PROGRAMS, load_backend_kind
 from scenarios.spec.backends import Backend
+lazy from cluster.runtime.extras import install_command
 
 # Backend name -> the values of its `--backend` option: URLs, or one program name.
 BackendOverrides = Mapping[str, tuple[str, ...]]
@@ -75,7 +76,5 @@ def check_packages(backends: Mapping[str, Backend], overrides: BackendOverrides)
                     if package not in load_backend_kind(backend.kind, program).REQUIRED_PACKAGES
                 )
                 instead = "".join(f"; or install {program} and pass --backend {name}={program}" for program in others)
-                from cluster.runtime.extras import install_command  # slow to import
-
                 remedy = install_command("incidents")
                 raise EnvironmentFailed(f"this incident needs {package} from the 'incidents' extra: {remedy}{instead}")

@@ -79,7 +79,7 @@ def test_postmortem_can_be_written_after_a_failed_attempt(tmp_path, monkeypatch)
 
 
 def test_drill_result_leaves_no_partial_backup(tmp_path, monkeypatch):
-    monkeypatch.setattr("tui.cli.drill.report.build_drill_json", lambda _: {"score": 100})
+    monkeypatch.setattr("tui.cli.drill.output.build_drill_json", lambda _: {"score": 100})
     sink = ResultSink(str(tmp_path / "old.json"))
     with unchanged_by_failing_writes(tmp_path):
         sink.add(mock.Mock())

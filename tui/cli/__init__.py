@@ -37,6 +37,8 @@ from tui.cli.handover import HANDOVER
 from tui.cli.help_wrapping import HelpContext
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import pack_directories
+lazy from cluster.commands.words import did_you_mean
+lazy from tui.cli.own.examples import SERVER_NAMES
 
 EXAMPLES = """\b
 Examples:
@@ -210,9 +212,6 @@ class LazyCommandGroup(click.Group):
 
 
 def _suggest_command(word: str) -> str:
-    from cluster.commands.words import did_you_mean
-    from tui.cli.own.examples import SERVER_NAMES
-
     if word in ("server", "servers", *SERVER_NAMES):
         return f": to run real servers, use `faultline own` with a server file or one of {', '.join(SERVER_NAMES)}"
     return f"{did_you_mean(word, LazyCommandGroup.HELP)} (see faultline --help)"

@@ -7,6 +7,19 @@ import click
 from click.shell_completion import CompletionItem
 
 from cluster.core.errors import FaultlineError
+lazy from cluster.commands.dialect import LabKind
+lazy from cluster.commands.settings import bug_settings
+lazy from cluster.commands.verbs import list_random_kinds
+lazy from cluster.server_file.loading import is_server_file
+lazy from cluster.sim.setup import FAULTS, display_fault_kind
+lazy from scenarios.catalog import builtin_summaries, find_entry, load_pack_specs, resolve_incident
+lazy from scenarios.drill.servers.loading.causes_file import read_causes_file
+lazy from scenarios.drill.servers.loading.definition import find_files
+lazy from scenarios.drill.servers.loading.systems import SYSTEMS
+lazy from scenarios.spec.causes import RANDOM_CAUSE, cause_names
+lazy from scenarios.talks.loading import SHIPPED_TALKS
+lazy from tui.cli.drill.choice import is_server_system
+lazy from tui.shell.config import list_theme_names
 
 
 def complete(
@@ -31,30 +44,18 @@ def complete(
 
 
 def list_incidents(ctx: click.Context) -> Iterable[str]:
-    from scenarios.catalog import builtin_summaries, load_pack_specs
-
     return [*(row.slug for row in builtin_summaries()), *(spec.slug for spec in load_pack_specs())]
 
 
 def list_talks(ctx: click.Context) -> Iterable[str]:
-    from scenarios.talks.loading import SHIPPED_TALKS
-
     return SHIPPED_TALKS
 
 
 def list_systems(ctx: click.Context) -> Iterable[str]:
-    from scenarios.drill.servers.loading.systems import SYSTEMS
-
     return SYSTEMS
 
 
 def list_causes(ctx: click.Context) -> Iterable[str]:
-    from scenarios.catalog import find_entry, resolve_incident
-    from scenarios.drill.servers.loading.causes_file import read_causes_file
-    from scenarios.drill.servers.loading.definition import find_files
-    from scenarios.spec.causes import RANDOM_CAUSE, cause_names
-    from tui.cli.drill.choice import is_server_system
-
     slug = ctx.params["slug"] or " ".join(ctx.args)  # click stops before the arguments if an option lacks its value
     if ctx.params["servers"] or is_server_system(slug):
         _, causes_path = find_files(ctx.params["servers"] or slug)
@@ -64,11 +65,6 @@ def list_causes(ctx: click.Context) -> Iterable[str]:
 
 
 def list_faults(ctx: click.Context) -> Iterable[str]:
-    from cluster.commands.dialect import LabKind
-    from cluster.commands.verbs import list_random_kinds
-    from cluster.server_file.loading import is_server_file
-    from cluster.sim.setup import FAULTS, display_fault_kind
-
     program = (ctx.params["program"] or ctx.args) if ctx.command.name == "sim" else ()
     if not program:
         return map(display_fault_kind, FAULTS)
@@ -76,14 +72,10 @@ def list_faults(ctx: click.Context) -> Iterable[str]:
 
 
 def list_bugs(ctx: click.Context) -> Iterable[str]:
-    from cluster.commands.settings import bug_settings
-
     return sorted(bug_settings())
 
 
 def list_themes(ctx: click.Context) -> Iterable[str]:
-    from tui.shell.config import list_theme_names
-
     return sorted(list_theme_names())
 
 

@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
+lazy from rich.console import Console
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.lab.session.protocol import Session
@@ -28,9 +29,13 @@ from tui.cli.script_player import run_script_when_ready
 from tui.cli.splash import Splash
 from tui.cli.user_paths import config_file, state_home
 from tui.state import UiState
+lazy from tui.app import FaultlineApp
+lazy from tui.cli.menu.entries import list_menu_entries  # imports every catalog
+lazy from tui.shell.config import load_config, save_history
+lazy from tui.terminal.driver import TerminalOutputDriver
 
 if TYPE_CHECKING:
-    from tui.app import DashboardOptions, FaultlineApp
+    from tui.app import DashboardOptions
     from tui.shell.menu import MenuEntry
 
 # Textual paints a change on its next tick. At 120 ticks per second, the average wait is 4 ms. The high rate is cheap,
@@ -65,9 +70,6 @@ def build_app(
     session: Session, initial_view: ClusterView, ui: UiState, theme: str, options: DashboardOptions
 ) -> FaultlineApp:
     """Build the app from the user's configuration, which command-line options override."""
-    from tui.app import FaultlineApp
-    from tui.shell.config import load_config
-
     home = state_home()
     given = {"theme": theme, "glyphs": "ascii" if ui.ascii else ""}
     HANDOVER.display_variables = {f"FAULTLINE_{key.upper()}": value for key, value in given.items() if value}
@@ -85,8 +87,6 @@ def build_app(
 
 
 def _load_menu() -> Iterator[MenuEntry]:
-    from tui.cli.menu.entries import list_menu_entries  # imports every catalog
-
     yield from list_menu_entries()
 
 
@@ -101,11 +101,6 @@ async def run_app(
 
     If the user quits, `on_quit` runs after the terminal has been restored, while the session is still open.
     """
-    from rich.console import Console
-
-    from tui.shell.config import save_history
-    from tui.terminal.driver import TerminalOutputDriver
-
     # Textual catches a handler's exception, prints it to this console, and returns normally with `return_code` set.
     app.error_console = Console(
         stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE)

@@ -2,6 +2,11 @@
 
 import os
 import sys
+lazy import traceback
+
+lazy from cluster.text.plaintext import mask_controls
+lazy from cluster.text.wrapping import wrap_words
+lazy from tui.cli.launcher_name import with_launcher_name
 
 GOOD = 0
 VIOLATION = 1
@@ -18,9 +23,6 @@ _LINE_CHARS_MAX = 1_000
 
 def print_error(text: str, code: int) -> int:
     """Print `faultline: text` to standard error and return `code`."""
-    from cluster.text.plaintext import mask_controls
-    from tui.cli.launcher_name import with_launcher_name
-
     print(
         "\n".join(
             wrap_for_stderr(f"faultline: {mask_controls(_shorten_line(line))}")
@@ -39,8 +41,6 @@ def _shorten_line(line: str) -> str:
 
 def report_internal_error(error: BaseException) -> int:
     """Print one line for an unexpected exception, preceded by its traceback on request. Return the exit code."""
-    import traceback
-
     if os.environ.get(TRACEBACK_VARIABLE):
         traceback.print_exception(error)
     while isinstance(error, BaseExceptionGroup):
@@ -62,6 +62,4 @@ def wrap_for_stderr(line: str) -> str:
         return line
     if not 0 < columns < len(line):
         return line
-    from cluster.text.wrapping import wrap_words
-
     return "\n".join(wrap_words(line, columns, next_prefix="  "))

@@ -7,6 +7,7 @@ process: signals, job control and `kill -9` affect it exactly as if the user had
 import os
 import shlex
 import sys
+lazy import termios  # Windows lacks it, and must get as far as its error message
 
 from cluster.runtime.standard_streams import STDOUT_FD, LossyFile
 from tui.cli.exits import ENVIRONMENT, INTERRUPTED, print_error
@@ -72,8 +73,6 @@ class Handover:
 
 def _wait_for_enter(purpose: str) -> bool:
     """Return whether the user wants to continue."""
-    import termios  # Windows lacks it, and must get as far as its error message
-
     try:
         termios.tcflush(sys.stdin, termios.TCIFLUSH)  # a key pressed during the shutdown must not dismiss the report
         print(f"\nPress enter to {purpose}, or ctrl+c to quit. ", end="", flush=True)

@@ -8,6 +8,8 @@ import re
 import shlex
 import shutil
 
+lazy from tui.cli import LazyCommandGroup
+
 LAUNCHER_PATH_VARIABLE = "FAULTLINE_STARTED_AS"  # path by which the launcher script was invoked
 _PROGRAM_NAME_IN_COMMAND = re.compile(r"(?<![\w./:=-])faultline(?=`| +(--?[a-z]|[a-z]+\b))")
 
@@ -20,8 +22,6 @@ def with_launcher_name(text: str) -> str:
     name = os.environ.get(LAUNCHER_PATH_VARIABLE, "")
     if "/" not in name or "faultline" not in text or shutil.which("faultline"):
         return text
-    from tui.cli import LazyCommandGroup
-
     name = shlex.quote(name)
     commands = {*LazyCommandGroup.HELP, "help"}
     return _PROGRAM_NAME_IN_COMMAND.sub(

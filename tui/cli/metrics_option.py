@@ -13,6 +13,9 @@ import click
 
 from cluster.core.errors import EnvironmentFailed
 from tui.cli.exits import GOOD, print_error
+lazy from cluster.runtime.extras import install_command
+lazy from tui.metrics.drill import export_drill
+lazy from tui.metrics.server import serve_metrics
 
 if TYPE_CHECKING:
     from cluster.telemetry.view import ClusterView
@@ -27,13 +30,9 @@ def _start_server(context: click.Context, parameter: click.Parameter, port: int 
     if port is None or context.resilient_parsing:
         return
     if find_spec("prometheus_client") is None:
-        from cluster.runtime.extras import install_command
-
         raise EnvironmentFailed(
             f"--metrics needs prometheus-client from the 'web' extra: {install_command('web', 'prometheus-client')}"
         )
-    from tui.metrics.server import serve_metrics
-
     server = context.meta[_CONTEXT_KEY] = context.with_resource(serve_metrics(port))
     if not port:
         print_error(f"metrics: {server.url}", GOOD)
@@ -61,7 +60,8 @@ def export_lab_metrics(current_view: Callable[[], ClusterView]) -> None:
     `current_view` returns the lab's latest state. The server's threads call it, so it must be thread-safe.
     """
     if (server := find_metrics_server()) is not None:
-        from tui.metrics.lab import sample_lab
+        # Now, so that the first scrape does not delay a running lab.
+        from tui.metrics.lab import sample_lab  # noqa: PLC0415
 
         server.collector.set_source(lambda: sample_lab(current_view()))
 
@@ -70,6 +70,4 @@ def export_drill_metrics(spec: IncidentSpec, session: DrillSession) -> AbstractA
     """Return a context in which a drill's metrics are exported."""
     if (server := find_metrics_server()) is None:
         return nullcontext()
-    from tui.metrics.drill import export_drill
-
     return export_drill(server.collector.set_source, spec.drill, session)

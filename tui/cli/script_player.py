@@ -16,6 +16,7 @@ from cluster.scripts.verdict import derive_verdict
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.telemetry.verdict import RunVerdict
 from cluster.telemetry.view import ClusterView
+lazy from cluster.reports.user_node_report import derive_user_node_verdict
 
 if TYPE_CHECKING:
     from cluster.lab.session.protocol import Session
@@ -69,8 +70,6 @@ async def run_script(session: Session, script: ScriptTracker, time_zero_s: float
 def derive_interactive_verdict(view: ClusterView, script: ScriptTracker) -> RunVerdict:
     """Return the verdict of a run that the user ended. Lines that had not finished by then do not count."""
     if view.has_user_nodes:
-        from cluster.reports.user_node_report import derive_user_node_verdict
-
         return derive_user_node_verdict(view, script.results.snapshot(), is_interactive=True)
     finished = [line for line in script.results.snapshot() if line.overall.outcome not in UNFINISHED_OUTCOMES]
     return derive_verdict(finished, violated=any(check.state == "violated" for check in view.checks.values()))

@@ -10,10 +10,14 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+lazy from cluster.runtime.extras import install_command
+lazy from tui.web.host.mode import MirrorMode
+lazy from tui.web.listener import load_tls_context, open_socket
+lazy from tui.web.server import serve
+lazy from tui.web.settings import LOOPBACK, ShareSettings, parse_public_url
 
 if TYPE_CHECKING:
     from tui.shell.mode import Mode
-    from tui.web.settings import ShareSettings
 
 MIRROR_HELP: Final = "Mirror the dashboard to browsers through a read-only link."
 # The parameter names of the options other than `--share`.
@@ -80,9 +84,6 @@ async def mirror_modes(share: ShareSettings | None) -> AsyncIterator[list[Mode[A
     if share is None:
         yield []
         return
-    from tui.web.host.mode import MirrorMode
-    from tui.web.server import serve
-
     async with serve(share) as links:
         mode = MirrorMode(links)
         print(f"read-only link: {mode.link.url}", flush=True)  # not to standard error, which may be a log file
@@ -97,9 +98,6 @@ def _build_settings(
     public_url: str | None = None,
 ) -> ShareSettings:
     """Build the settings and check that a server can start with them, so that errors appear before a lab starts."""
-    from tui.web.listener import load_tls_context, open_socket
-    from tui.web.settings import LOOPBACK, ShareSettings, parse_public_url
-
     address = share_bind.strip().strip("[]").lower()
     settings = ShareSettings(
         LOOPBACK if address == "localhost" else address,
@@ -110,8 +108,6 @@ def _build_settings(
     )
     settings.validate()
     if importlib.util.find_spec("aiohttp") is None:
-        from cluster.runtime.extras import install_command
-
         raise EnvironmentFailed(f"--share needs aiohttp from the 'web' extra: {install_command('web', 'aiohttp')}")
     load_tls_context(settings)
     open_socket(settings).close()

@@ -6,9 +6,12 @@ The `*_home` functions have a side effect: they create the user's state director
 import os
 from pathlib import Path
 
+lazy import platformdirs
+
 from cluster.processes.state_dir import runs_home as runs_home
 from cluster.processes.state_dir import state_home as state_home
 from cluster.processes.state_dir import user_dir
+lazy from tui.shell.config import CONFIG_FILE_NAME, load_config
 
 
 def drills_home() -> Path | None:
@@ -28,17 +31,11 @@ def effects_home() -> Path | None:
 
 def config_file() -> Path | None:
     """Return the path of the configuration file, which faultline never creates, or None without a home directory."""
-    import platformdirs
-
-    from tui.shell.config import CONFIG_FILE_NAME
-
     folder = user_dir(platformdirs.user_config_path)
     return folder / CONFIG_FILE_NAME if folder is not None else None
 
 
 def pack_directories() -> list[Path]:
     """Return the directories of user-supplied incidents (*packs*), from `$FAULTLINE_PACKS` or the configuration."""
-    from tui.shell.config import load_config
-
     text = load_config({}, os.environ, config_file(), None, ["packs"]).of("packs")
     return [Path(os.path.expanduser(entry)) for entry in text.split(os.pathsep) if entry]

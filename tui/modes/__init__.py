@@ -13,8 +13,8 @@ A *mode* is a dashboard feature, such as the debugger, with its own state, keys,
    `scope="tabs"` and `group=TAB_GROUP`.
 4. Subclass `Controller` and handle the actions in its `run_action` method. Every action passes through
    `Keyboard.run_action`, whether the action comes from a key, a click or the palette.
-5. Subclass `Mode` in `mode.py`. Refer to screens and panes by import path, and import the controller inside
-   `create_controller`. This avoids loading those modules at startup. List the dozen keys with which the help
+5. Subclass `Mode` in `mode.py`. Refer to screens and panes by import path, and to the controller with
+   `lazy import`. This avoids loading those modules at startup. List the dozen keys with which the help
    opens in `main_keys.py`, and explain any new on-screen symbols in `legend.py`.
 6. Add the mode to `load_modes` in `tui/modes/registry.py` and to the `mode-order` contract in `.importlinter`. For each
    screen, add a scene named `SCREEN-…` to `tests/tui/golden/scenes.py`. Regenerate the golden screens and the tables in

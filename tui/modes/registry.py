@@ -17,6 +17,15 @@ from tui.modes.picture.mode import PictureMode
 from tui.modes.reenactment.mode import ReenactmentMode, UnavailableReenactmentMode
 from tui.shell.mode import Mode
 from tui.shell.mode_set import ModeSet
+lazy from tui.modes.own.mode import (
+    ApplicationMode,
+    MembersMode,
+    ReplicatedApplicationMode,
+    ServersMode,
+    UserNodeMode,
+    UserNodePictureMode,
+    UserNodeTimelineMode,
+)
 
 
 def load_modes(*extra: Mode[Any]) -> ModeSet:
@@ -29,9 +38,6 @@ def load_modes(*extra: Mode[Any]) -> ModeSet:
 
 def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:
     """Return the modes for a lab whose nodes the user wrote (`faultline own`)."""
-    # The built-in lab never needs these.
-    from tui.modes.own.mode import UserNodeMode, UserNodePictureMode, UserNodeTimelineMode
-
     return ModeSet(
         (UserNodeMode(), UserNodeTimelineMode(), UserNodePictureMode(), UnavailableReenactmentMode(), *extra)
     )
@@ -40,8 +46,6 @@ def load_user_node_modes(*extra: Mode[Any]) -> ModeSet:
 def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
     """Return the modes for the kind of lab that `view` shows: built-in nodes, user-written nodes or real servers."""
     if view.servers:
-        from tui.modes.own.mode import ApplicationMode, MembersMode, ReplicatedApplicationMode, ServersMode
-
         application = ReplicatedApplicationMode if any(server.has_role for server in view.servers) else ApplicationMode
         home = MembersMode() if view.has_members_probe else application() if view.is_application else ServersMode()
         # Servers have no message timeline.

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import msgspec
+lazy from textual.theme import BUILTIN_THEMES  # a slow import, which reading the other settings must not trigger
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
@@ -24,6 +25,7 @@ from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
 from cluster.text.output_files import replacing
 from tui.state import COMMAND_HISTORY_MAX
+lazy from tui.widgets.themes import THEMES, find_theme
 
 CONFIG_FILE_NAME = "config.toml"
 CHOICES_FILE_NAME = "choices.json"
@@ -80,16 +82,10 @@ def _spellings(name: str) -> list[str]:
 
 
 def list_theme_names() -> set[str]:
-    from textual.theme import BUILTIN_THEMES  # a slow import, which reading the other settings must not trigger
-
-    from tui.widgets.themes import THEMES
-
     return {*BUILTIN_THEMES, *(theme.name for theme in THEMES), AUTO}
 
 
 def _parse_theme(text: str) -> str:
-    from tui.widgets.themes import find_theme
-
     return find_theme(text, list_theme_names())
 
 

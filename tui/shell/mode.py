@@ -10,7 +10,7 @@ The shell reads these declarations to show screens and dispatch keys. A feature 
 Most modes have screens. A mode without screens adds keys, overlays or background work to the other modes.
 
 Every `Mode` is imported at startup, so it must import little. It refers to screens and panes by import path, and
-imports its controller, its main keys and its legend only inside `create_controller` and `help`.
+imports its controller, its main keys and its legend lazily.
 """
 
 from collections.abc import Container, Mapping, Sequence

@@ -13,6 +13,7 @@ from contextlib import AbstractContextManager, ExitStack
 from typing import Protocol, runtime_checkable
 
 from textual.timer import Timer
+lazy import psutil  # not needed for the first frame
 
 from cluster.lab.session.live import LiveSession
 from cluster.lab.session.protocol import Session
@@ -99,8 +100,6 @@ def _suspend_process_group() -> None:
 
 def has_job_control() -> bool:
     """Return whether a shell can resume this process group, that is, whether it is not orphaned in POSIX terms."""
-    import psutil  # not needed for the first frame
-
     group = os.getpgrp()
     parent = os.getppid()
     try:

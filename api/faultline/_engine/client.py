@@ -18,6 +18,7 @@ from cluster.telemetry.event_types import traffic
 from cluster.telemetry.events import Event
 from faultline._engine.idle_faults import IdleServerFaults
 from faultline._errors import EnvironmentFailed, LabStopped, UsageError
+lazy from cluster.user_systems.application.evidence import SUCCESSES_MIN
 
 _EXIT_TIMEOUT_S = 6.0
 _CHECKER_TIMEOUT_S = 10.0
@@ -71,8 +72,6 @@ class LabClient(LabCommander):
 
     async def _complete_short_workload(self) -> None:
         """Let the workload run without faults until enough operations have succeeded for a verdict."""
-        from cluster.user_systems.application.evidence import SUCCESSES_MIN
-
         began_us = now_us()
 
         def is_complete() -> bool:

@@ -15,6 +15,11 @@ from cluster.core.types import NODES_MAX, SECOND
 from cluster.lab.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from faultline._errors import UsageError
+lazy from cluster.check.workloads.consistency import parse_consistency
+lazy from cluster.user_systems.programs import options
+lazy from cluster.user_systems.programs.options import user_python_path
+lazy from cluster.user_systems.server_spec import build_server_spec
+lazy from cluster.user_systems.workloads import WORKLOADS
 
 _BUILT_IN_RATE = 40.0  # the default operations per second for the built-in cluster
 _OWN_RATE = 20.0  # the default operations per second for a user's program or servers
@@ -88,10 +93,6 @@ class LabOptions:
         )
 
     def _build_program_spec(self, program: str | Sequence[str]) -> LabSpec:
-        from cluster.check.workloads.consistency import parse_consistency
-        from cluster.user_systems.programs import options
-        from cluster.user_systems.workloads import WORKLOADS
-
         self._reject_other_options(
             "a program", "program", "nodes", "workload", "leader_message", "consistency", "strict", "ordered"
         )
@@ -125,9 +126,6 @@ class LabOptions:
         )
 
     def _build_server_spec(self, source: str | Sequence[str]) -> LabSpec:
-        from cluster.user_systems.programs.options import user_python_path
-        from cluster.user_systems.server_spec import build_server_spec
-
         self._reject_other_options(
             "a server file", "servers", "workload", "strict", "params", "allow_external", "allow_other_users"
         )

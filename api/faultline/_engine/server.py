@@ -31,6 +31,7 @@ from cluster.runtime.interrupts import resend_discarded_interrupts
 from cluster.text.escaping import escape_controls
 from faultline import _errors
 from faultline._verdicts import BaseReport
+lazy from faultline._engine.lab import EngineLab
 
 Request = dict[str, Any]
 
@@ -127,7 +128,6 @@ def _set_context(cwd: str, environ: Mapping[str, str]) -> None:
 async def _serve_lab(channel: _Channel, start: Request) -> None:
     """Run the methods of one `EngineLab` concurrently. They start in the order of their requests."""
     prestart.start("cluster.supervisor_main")  # first, so that both processes import their modules in parallel
-    from faultline._engine.lab import EngineLab
 
     async def handle(request: Request) -> None:
         with channel.respond(request) as response:

@@ -15,6 +15,9 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import RECORDING_MAGIC, read_input, starts_with
 from cluster.text.input_limits import HISTORY_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
+lazy from cluster.lab.session.playback import Recording
+lazy from cluster.reports.skips import INCOMPLETE_FILE
+lazy from cluster.telemetry.events import LabOpened
 
 TEXT_SOURCE_NAME = "history"  # in messages, the name of a history that is not in a file
 _JEPSEN_MAGIC = b"JEPSEN"  # magic bytes of test.jepsen
@@ -120,10 +123,6 @@ def _read_recording(
 
     A recording has no text lines, so each entry's position serves as its line number.
     """
-    from cluster.lab.session.playback import Recording
-    from cluster.reports.skips import INCOMPLETE_FILE
-    from cluster.telemetry.events import LabOpened
-
     with closing(Recording(path)) as recording:
         if recording.history_gaps:
             raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")

@@ -4,5 +4,5 @@ For example, `files.sync_data` calls `fdatasync` on Linux and `fsync` elsewhere.
 alternatives on Linux.
 
 These modules are imported at startup, even on Windows, where the CLI reports that the system is unsupported. Slow and
-POSIX-only imports are therefore inside the functions.
+POSIX-only imports are therefore lazy.
 """

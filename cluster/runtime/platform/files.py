@@ -5,6 +5,7 @@ import os
 import stat
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
+lazy import fcntl
 
 from cluster.runtime.platform.system import IS_LINUX, IS_MACOS
 
@@ -27,8 +28,6 @@ def sync_data(fd: int) -> None:
 def sync_to_device(fd: int) -> None:
     """Flush a file's data so that it survives a power failure, as far as the file system supports that."""
     if IS_MACOS:
-        import fcntl
-
         try:
             fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # type: ignore[attr-defined,unused-ignore]
         except OSError as error:

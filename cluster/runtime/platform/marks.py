@@ -14,6 +14,9 @@ import socket
 from contextlib import suppress
 from functools import cache
 from typing import Final
+lazy import resource
+
+lazy import psutil
 
 from cluster.runtime.platform.named_sockets import socket_directory
 from cluster.runtime.platform.processes import ProcessEntry, read_proc_file
@@ -29,8 +32,6 @@ _INIT_PID: Final = 1
 
 @cache
 def _can_use_lock_limit() -> bool:
-    import resource
-
     return IS_LINUX and resource.getrlimit(_RLIMIT_LOCKS)[1] == resource.RLIM_INFINITY
 
 
@@ -38,8 +39,6 @@ def set_process_mark(mark: int) -> None:
     """Mark this process with a positive 63-bit number, if the system allows it."""
     with suppress(OSError, ValueError):
         if _can_use_lock_limit():
-            import resource
-
             resource.setrlimit(_RLIMIT_LOCKS, (mark, resource.RLIM_INFINITY))
             return
         os.environ[_MARK_VARIABLE] = str(mark)
@@ -70,8 +69,6 @@ def read_process_mark(process: ProcessEntry) -> int:
         return int(found[1]) if found else 0
     if process.parent != _INIT_PID:
         return 0
-    import psutil
-
     with suppress(OSError, ValueError, psutil.Error):
         inspected = psutil.Process(process.pid)
         if mark := inspected.environ().get(_MARK_VARIABLE):
@@ -84,8 +81,6 @@ def read_process_mark(process: ProcessEntry) -> int:
 
 
 def _read_lock_limit(pid: int) -> int:
-    import resource
-
     try:
         return resource.prlimit(pid, _RLIMIT_LOCKS)[0]
     except ProcessLookupError:

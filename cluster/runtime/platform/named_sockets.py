@@ -15,6 +15,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final
+lazy import fcntl
+lazy import tempfile
 
 from cluster.runtime.platform.system import IS_LINUX
 
@@ -73,9 +75,6 @@ def _reserve_name(name: str) -> Iterator[None]:
     if IS_LINUX:
         yield
         return
-    import fcntl
-    import tempfile
-
     path = socket_directory() / name
     if name in list_named_sockets():
         raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
@@ -92,8 +91,6 @@ def _reserve_name(name: str) -> Iterator[None]:
 
 def _remove_if_stale(path: Path) -> bool:
     """Remove the files of a name whose owner has exited. Return whether the owner has exited."""
-    import fcntl
-
     try:
         with open(f"{path}{_LOCK_SUFFIX}", "rb") as lock:
             fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)

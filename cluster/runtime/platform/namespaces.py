@@ -16,6 +16,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Final
+lazy import ctypes
 
 from cluster.runtime.platform.system import IS_LINUX
 
@@ -113,16 +114,12 @@ def join(descriptor: int) -> None:
 
 def call_libc(function: str, *arguments: int | bytes | None) -> None:
     """Call a function of the C library, and raise `OSError` if it does not return 0."""
-    import ctypes
-
     if getattr(_load_libc(), function)(*arguments) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 @cache
 def _load_libc() -> object:
-    import ctypes
-
     return ctypes.CDLL(None, use_errno=True)
 
 

@@ -7,6 +7,11 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
+lazy import ctypes
+lazy import resource
+lazy import subprocess
+
+lazy import psutil
 
 from cluster.runtime.platform.system import IS_LINUX, IS_MACOS
 
@@ -34,8 +39,6 @@ def die_with_parent(parent_pid: int, *, watchdog: bool = True) -> None:
     `watchdog=False` if the caller detects the parent's exit by itself on those systems.
     """
     if IS_LINUX:
-        import ctypes
-
         libc = ctypes.CDLL(None, use_errno=True)
         if libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0) != 0:
             raise OSError(ctypes.get_errno(), "prctl(PR_SET_PDEATHSIG)")
@@ -52,8 +55,6 @@ def stop_threads(pid: int) -> None:
     """
     if not IS_LINUX:
         return
-    import ctypes
-
     with suppress(OSError, AttributeError):  # the process has exited, or the C library is too old
         tgkill = ctypes.CDLL(None).tgkill
         for thread in os.listdir(f"/proc/{pid}/task"):
@@ -62,8 +63,6 @@ def stop_threads(pid: int) -> None:
 
 def _fork_watchdog(parent_pid: int) -> None:
     """Fork a watchdog that kills this process when `parent_pid` exits. The watchdog exits when this process does."""
-    import psutil
-
     watched = psutil.Process()
     if os.fork() != 0:
         return
@@ -84,8 +83,6 @@ def close_all_but(kept_fd: int, *, lowest_fd: int = 3) -> None:
 
     A forked child calls this so that it does not hold its parent's sockets open.
     """
-    import resource
-
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     highest = limit if 0 < limit < 65_536 else 65_536
     if kept_fd < 0:
@@ -97,8 +94,6 @@ def close_all_but(kept_fd: int, *, lowest_fd: int = 3) -> None:
 
 def is_running(pid: int) -> bool:
     """Return whether `pid` is alive and this user may signal it. Zombies are excluded: containers may not reap them."""
-    import psutil
-
     try:
         os.kill(pid, 0)
         return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
@@ -111,8 +106,6 @@ def is_any_runnable(pids: Iterable[int]) -> bool:
 
     macOS's `ps` has the privilege to read thread states, which psutil lacks. Returns False if `ps` fails.
     """
-    import subprocess
-
     command = ("ps", "-o", "state=", "-p", ",".join(map(str, pids)))
     try:
         states = subprocess.run(command, capture_output=True, timeout=_PS_TIMEOUT_S, check=False).stdout.split()
@@ -123,8 +116,6 @@ def is_any_runnable(pids: Iterable[int]) -> bool:
 
 def controlling_terminal(pid: int) -> str:
     """Return the device path of a process's terminal, or "" if it has none or has exited."""
-    import psutil
-
     try:
         return psutil.Process(pid).terminal() or ""
     except psutil.Error:
@@ -150,8 +141,6 @@ def list_processes() -> list[ProcessEntry]:
     if IS_LINUX:
         pids = [int(name) for name in os.listdir("/proc") if name.isdigit()]
     else:
-        import psutil
-
         pids = psutil.pids()
     return [process for pid in pids if (process := read_process(pid)) is not None]
 
@@ -164,8 +153,6 @@ def read_process(pid: int) -> ProcessEntry | None:
         if not fields or (fields[0] in b"ZX" and int(fields[17]) <= 1):
             return None
         return ProcessEntry(pid, int(fields[1]), int(fields[2]), int(fields[19]))
-    import psutil
-
     with suppress(OSError, psutil.Error):
         process = psutil.Process(pid)
         if pid and process.status() != psutil.STATUS_ZOMBIE:  # `getpgid(0)` would describe the caller

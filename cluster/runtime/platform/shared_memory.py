@@ -7,6 +7,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
+lazy import ctypes
 
 _LOCK_FILE: Final = "postmaster.pid"
 _DATA_DIR_LINE: Final = 1
@@ -23,8 +24,6 @@ def remove_leaked_segments(root: Path) -> None:
 
 
 def _remove_segment(data_dir: Path) -> None:
-    import ctypes
-
     lines = (data_dir / _LOCK_FILE).read_bytes().splitlines()
     if not data_dir.samefile(os.fsdecode(lines[_DATA_DIR_LINE])):
         return  # a copy of another server's directory names that server's segment

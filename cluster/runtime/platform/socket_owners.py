@@ -10,6 +10,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from functools import cache
 from typing import Final, NamedTuple
+lazy import ctypes
+
+lazy import psutil  # slow to import, and Linux does not need it
 
 from cluster.runtime.platform.system import IS_LINUX
 
@@ -93,8 +96,6 @@ def list_listening_ports(pid: int, protocol: str = "tcp") -> set[int]:
 def list_udp_ports(pid: int) -> set[int]:
     if IS_LINUX:  # psutil cannot see a private network
         return list_listening_ports(pid, "udp")
-    import psutil  # slow to import, and Linux does not need it
-
     with suppress(psutil.Error):
         addresses = (each.laddr for each in psutil.Process(pid).net_connections("udp"))
         return {address.port for address in filter(None, addresses)}  # an unbound socket has none
@@ -119,8 +120,6 @@ def access_descriptors(pid: int) -> Iterator[None]:
     if owner is None:
         yield
         return
-    import ctypes
-
     libc = ctypes.CDLL(None)
     libc.setfsgid(owner.st_gid)
     libc.setfsuid(owner.st_uid)

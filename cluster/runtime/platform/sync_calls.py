@@ -19,6 +19,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
+lazy import ctypes
 
 from cluster.runtime.platform.system import IS_LINUX
 
@@ -79,8 +80,6 @@ def explain_unavailable() -> str:
 
 def intercept_syncs(*, with_writes: bool = False) -> int:
     """Install the filter for this thread and its descendants, and return the listener. Raise `OSError` on failure."""
-    import ctypes
-
     assert _NUMBERS is not None, "call explain_unavailable first"
     libc = ctypes.CDLL(None, use_errno=True)
     instructions = _build_filter(_NUMBERS, _NUMBERS.writes if with_writes else ())

@@ -46,6 +46,7 @@ from cluster.sim.machines.network import Link
 from cluster.sim.scripting.script_parsing import unsupported_reason
 from cluster.sim.workload.lab_clients import add_lab_clients
 from cluster.sim.workload.script_clients import SingleOperationClient, to_client_operation
+lazy from cluster.debugger.built_in.protocols import PROTOCOLS  # most of the debugger, which a sweep does not need
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -121,8 +122,6 @@ def parse_override(text: str) -> Override:
 
 
 def _parse_action(text: str) -> OverrideAction | None:
-    from cluster.debugger.built_in.protocols import PROTOCOLS  # most of the debugger, which a sweep does not need
-
     match text.split(" ", 2):
         case ["reseed", seed] if _NUMBER.match(seed):
             return Reseed(int(seed))

@@ -15,14 +15,12 @@ from concurrent.futures import CancelledError
 from contextlib import contextmanager
 from functools import partial
 from importlib import metadata
-from typing import TYPE_CHECKING
+
+lazy import distributed
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime import extras
 from cluster.sim.sweep.engines import Chunk, Engine, Outcome, map_in_order, run_chunk
-
-if TYPE_CHECKING:
-    from distributed import Client, Future
 
 SCHEME = "dask://"
 # Timeout for the scheduler to respond, and for the first worker to join.
@@ -51,10 +49,10 @@ def cluster_engine(address: str) -> Engine:
 class _SubmittedChunk:
     """A chunk submitted to the scheduler. `result` waits for it, and raises an error if no workers remain."""
 
-    def __init__(self, client: Client, chunk: Chunk) -> None:
+    def __init__(self, client: distributed.Client, chunk: Chunk) -> None:
         self._client = client
         # `pure=False` prevents the reuse of another sweep's results, which may come from another faultline version.
-        self._future: Future[list[Outcome]] = client.submit(run_chunk, chunk, pure=False)
+        self._future: distributed.Future[list[Outcome]] = client.submit(run_chunk, chunk, pure=False)
 
     def result(self) -> list[Outcome]:
         while True:
@@ -69,17 +67,17 @@ class _SubmittedChunk:
                 return outcomes
 
 
-def _worker_thread_count(client: Client) -> int:
+def _worker_thread_count(client: distributed.Client) -> int:
     """Return the current number of worker threads, at least 1."""
     threads: dict[str, int] = client.nthreads()
     return max(1, sum(threads.values()))
 
 
 @contextmanager
-def _scheduler_client(address: str) -> Iterator[Client]:
+def _scheduler_client(address: str) -> Iterator[distributed.Client]:
     """Connect to a scheduler that has a worker. Leaving the block cancels the pending chunks."""
     try:
-        from distributed import Client, KilledWorker
+        connect = distributed.Client
     except ImportError as error:
         raise EnvironmentFailed(
             f"{SCHEME} requires the 'distributed' package from the 'sweep' extra ({error}): "
@@ -87,7 +85,7 @@ def _scheduler_client(address: str) -> Iterator[Client]:
         ) from error
     try:
         _require_same_version(address)
-        with Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False) as client:
+        with connect(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False) as client:
             client.wait_for_workers(1, timeout=CONNECT_TIMEOUT_S)
             yield client
     except (ImportError, RuntimeError) as error:
@@ -96,7 +94,7 @@ def _scheduler_client(address: str) -> Iterator[Client]:
             raise
         remedy = "install the same faultline version on that host, or put the checkout on PYTHONPATH"
         raise EnvironmentFailed(f"the scheduler or a worker at {address} cannot import faultline: {remedy}") from error
-    except KilledWorker as error:
+    except distributed.KilledWorker as error:
         raise EnvironmentFailed(f"several workers at {address} died while running the same seeds: {error}") from error
     except (OSError, CancelledError) as error:
         raise EnvironmentFailed(f"cannot reach a scheduler with workers at {address}: {error}") from error
@@ -115,9 +113,7 @@ def _require_same_version(address: str) -> None:
 
 async def _fetch_scheduler_version(address: str) -> str:
     """Request the scheduler's version with a plain RPC, because a mismatched `Client` can fail while it registers."""
-    from distributed import rpc
-
-    async with rpc(address, timeout=CONNECT_TIMEOUT_S) as scheduler:
+    async with distributed.rpc(address, timeout=CONNECT_TIMEOUT_S) as scheduler:
         try:
             versions = await asyncio.wait_for(scheduler.versions(), CONNECT_TIMEOUT_S)
         except TimeoutError:

@@ -11,6 +11,8 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Any, Protocol
 
+lazy from cluster.runtime.process_pool import process_pool
+
 # Large enough to amortize the cost of sending a chunk to a worker, and small enough for steady progress reports.
 SEEDS_PER_CHUNK = 4
 _CHUNKS_AHEAD_PER_WORKER = 4
@@ -39,7 +41,6 @@ def serial_engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
 
 def process_pool_engine(jobs: int) -> Engine:
     """Return an engine that uses a pool of `jobs` local processes."""
-    from cluster.runtime.process_pool import process_pool  # slow to import
 
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
         # Spawn rather than fork, because the caller may have threads.

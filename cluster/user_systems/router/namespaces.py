@@ -17,6 +17,7 @@ from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import Final, NoReturn
+lazy import asyncio  # a drill's shell and its tools start faster without it
 
 import msgspec
 
@@ -96,8 +97,6 @@ class Namespaces:
 
 
 async def fail_when_keeper_exits(path: str) -> NoReturn:
-    import asyncio  # a drill's shell and its tools start faster without it
-
     with closing(Namespaces(path)) as keeper, suppress(ConnectionError):
         keeper.connection.setblocking(False)
         await asyncio.get_running_loop().sock_recv(keeper.connection, 1)

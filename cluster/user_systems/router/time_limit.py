@@ -13,6 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from types import FrameType
 from typing import Final
+lazy import ctypes
 
 _TICK_S: Final = 0.1
 _REAL_TIME_FACTOR: Final = 5
@@ -78,8 +79,6 @@ def _call_in_thread[Result](function: Callable[[], Result], limit_s: float) -> R
         thread.join(_TICK_S)
         if result.done():
             return result.result()
-    import ctypes
-
     assert thread.ident is not None, "it has started"
     exceeded = TimeLimitExceeded(f"{limit_s:g} s", sys._current_frames().get(thread.ident))
     # Otherwise a loop would keep a core busy for as long as a Dask worker runs.

@@ -27,7 +27,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.limits import describe_full_disk, describe_limit_error
@@ -42,9 +41,7 @@ from cluster.user_systems.sim.run.outcome import Output, ProgramOutcome, RunList
 from cluster.user_systems.sim.runtimes.turns import NodeRefused
 from cluster.user_systems.sim.servers.variants import apply_params
 from cluster.user_systems.sim.setup import ProgramSetup
-
-if TYPE_CHECKING:
-    from cluster.user_systems.sim.servers.run import ServerRun
+lazy from cluster.user_systems.sim.servers.run import ServerRun  # other programs start faster without it
 
 _KEPT_LOG_BYTES_MAX = 64 * 1024 * 1024  # more than a repro and the log beside its page can store
 _LINE_OVERHEAD_BYTES = 100  # of the objects that hold a line
@@ -133,6 +130,4 @@ def run_program(
 def _choose_run_class(launcher: Launcher) -> type[MessageRun | ServerRun]:
     if launcher.servers is None:
         return MessageRun
-    from cluster.user_systems.sim.servers.run import ServerRun  # other programs start faster without it
-
     return ServerRun

@@ -4,6 +4,9 @@ from cluster.core.types import Rng
 from scenarios.backends.etcd.interface import Kv
 from scenarios.backends.etcd.raft_client import ATTEMPT_MS, RaftKv
 
+# Import lazily, in the process that needs it: gRPC's state does not survive a fork.
+lazy from scenarios.backends.etcd.etcd_client import EtcdKv
+
 
 async def open_urls(
     urls: tuple[str, ...], name: str, rng: Rng, *, timeout_ms: float, attempt_ms: float = ATTEMPT_MS, first: int = 0
@@ -20,9 +23,6 @@ async def open_urls(
         EnvironmentFailed: An etcd backend is unreachable.
     """
     if urls[0].startswith(("etcd://", "etcds://")):
-        # Import lazily, in the process that needs it: gRPC's state does not survive a fork.
-        from scenarios.backends.etcd.etcd_client import EtcdKv
-
         if first:
             return await EtcdKv.from_urls((*urls[first - 1 :], *urls[: first - 1]), timeout_ms)
         return await EtcdKv.open(urls, timeout_ms)

@@ -15,6 +15,9 @@ from cluster.lab.workload.run_clock import loop_with_lab_clock
 from scenarios.backends.address import MQTT
 from scenarios.backends.group import Group, GroupSpec, Launch, Trace
 
+# Import lazily, so that only the broker process loads amqtt.
+lazy from scenarios.backends.mqtt.broker import run_broker
+
 # The attributes of a backend module, as documented in `scenarios.backends.group.BackendModule`.
 REQUIRED_PACKAGES = ("aiomqtt", "amqtt")
 PRELOAD_MODULES = ("scenarios.backends.mqtt.client",)
@@ -64,9 +67,6 @@ def prepare(spec: GroupSpec, trace: Trace) -> AmqttGroup:
 
 def serve(payload: bytes) -> None:
     """Run the broker in a forked process. `payload` is a MessagePack-encoded `Server`."""
-    # Import lazily, so that only the broker process loads amqtt.
-    from scenarios.backends.mqtt.broker import run_broker
-
     server = msgspec.msgpack.decode(payload, type=Server)
     with asyncio.Runner(loop_factory=loop_with_lab_clock(server.clock)) as runner:
         runner.run(run_broker(server.port, server.password))

@@ -13,6 +13,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import msgspec
+lazy from redis.asyncio import Redis
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.environment import exec_server
@@ -146,8 +147,6 @@ def serve(payload: bytes) -> None:
 
 
 async def _run_script(server: Server, script: str, *args: Any) -> Any:
-    from redis.asyncio import Redis
-
     async with Redis.from_url(server.url) as client:
         return await client.eval(script, 0, *args)
 

@@ -181,7 +181,7 @@ def test_checkpoint_resumes_only_if_its_pack_is_named(tmp_path, monkeypatch):
     log = drill(0).log
     log = replace(log, plan=replace(log.plan, slug="shop"))
     checkpoint = ClaimedCheckpoint(tmp_path / "checkpoint", log, ResumeState(1.0, {}), False)
-    monkeypatch.setattr("tui.cli.drill.join.find_drill_for_trainee", lambda seed, interactive: checkpoint)
+    monkeypatch.setattr("tui.cli.drill.drill.find_drill_for_trainee", lambda seed, interactive: checkpoint)
     assert run(["drill", "--join"]) == 2
     assert not marker.exists()
     assert run(["drill", "./shop", "--join"]) == 2  # the planted exception stops the drill

@@ -160,7 +160,7 @@ def test_missing_package_error_includes_the_install_command(
     monkeypatch: pytest.MonkeyPatch, kind: str, missing: str, instead: str
 ) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == missing else object())
-    monkeypatch.setattr("cluster.runtime.extras.install_command", lambda extra: f"pipx inject {extra}")
+    monkeypatch.setattr("scenarios.run.backend_overrides.install_command", lambda extra: f"pipx inject {extra}")
     with pytest.raises(EnvironmentFailed) as caught:
         check_packages({"bus": Backend(description="x", kind=kind)}, {})
     assert (

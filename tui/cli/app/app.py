@@ -36,6 +36,7 @@ from tui.cli.exits import GOOD, print_error
 from tui.cli.own.lab_spec import parse_param
 from tui.cli.report_style import ReportStyle
 from tui.option_types import Duration
+lazy from cluster.user_systems.app_cells.real_time import RealTimeRunner  # a simulation starts faster without it
 
 EPILOG = """\b
 Examples:
@@ -186,8 +187,6 @@ def _choose_jobs(options: Mapping[str, Any], *, is_real_time: bool) -> int:
 @contextmanager
 def _open_runner(path: str, params: Mapping[str, str], seed: int, *, is_real_time: bool) -> Iterator[Runner]:
     if is_real_time:
-        from cluster.user_systems.app_cells.real_time import RealTimeRunner  # a simulation starts faster without it
-
         yield RealTimeRunner(build_server_spec(path, workload=NO_WORKLOAD, params=params, seed=seed))
         return
     file = load_simulated_servers(path, NO_WORKLOAD, params)

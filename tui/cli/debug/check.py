@@ -37,6 +37,9 @@ from cluster.user_systems.logs.files import INSTRUCTIONS, open_input
 from tui.cli.debug.check_progress import ProgressPrinter
 from tui.cli.exits import print_error
 from tui.option_types import log_test_option
+lazy from cluster.runtime.process_pool import process_pool
+lazy from tui.cli.debug.check_log import check_and_print_log
+lazy from tui.cli.debug.check_recorded import format_recorded_checks, read_recorded_checks
 
 _EXIT_CODES_WORST_FIRST = (ExitCode.VIOLATION, ExitCode.USAGE, ExitCode.UNKNOWN, ExitCode.PASS)
 
@@ -259,8 +262,6 @@ def _check_and_print(
                 raise
             if source.has_operations:
                 history_error = error
-        from tui.cli.debug.check_log import check_and_print_log  # slow to import
-
         verdict, document = check_and_print_log(
             source, history_error, is_strict=options.strict, as_json=as_json, selector=test
         )
@@ -282,8 +283,6 @@ def _check_history(
             _print_report(source, report, width, is_one_of_several=is_one_of_several)
         document = _build_json_report(report) if as_json else {}
     if _is_recording(history):
-        from tui.cli.debug.check_recorded import format_recorded_checks, read_recorded_checks  # slow to import
-
         checks = read_recorded_checks(history)
         if checks and as_json:
             document["recorded_checks"] = [check._asdict() for check in checks]
@@ -353,8 +352,6 @@ def check_in_workers[Result](check: Callable[[str], Result], paths: Sequence[str
     if jobs < 2:
         yield check
         return
-    from cluster.runtime.process_pool import process_pool  # slow to import
-
     with ExitStack() as stack:
         try:
             pool = stack.enter_context(process_pool(jobs, "fork"))

@@ -37,14 +37,51 @@ from tui.cli.script_report import print_warnings
 from tui.cli.share_options import NETWORK_PARAMETERS, reject_share, share_options
 from tui.modes.picture.formats import add_drawn_formats
 from tui.option_types import Duration, keep_going_option, list_given_options, log_test_option, set_option
+lazy from cluster.commands.script import parse_script_lines
+lazy from cluster.debugger.debugger import ReadOnlyDebugger
+lazy from cluster.debugger.user_systems.requests.debugger import RequestDebugger
+lazy from cluster.debugger.user_systems.run import ObservedRun
+lazy from cluster.lab.session.recorded_reenactment import reenact_recording
+lazy from cluster.lab.session.recorded_trace import load_observed_run, load_recorded_run
+lazy from cluster.lab.session.recording import Recording
+lazy from cluster.lab.session.recording_format import HEADER_PREFIX
+lazy from cluster.lab.supervisor.profiles import check_spec
+lazy from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
+lazy from cluster.sim.debugging.debugger import Debugger
+lazy from cluster.sim.reenactment.saved_branch import find_plan
+lazy from cluster.sim.repros.repro import Repro, is_same_run, try_replay
+lazy from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
+lazy from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
+lazy from cluster.sim.sweep.options import build_template
+lazy from cluster.telemetry.event_types.traffic import KIND_USER_NODES
+lazy from cluster.telemetry.events import LabOpened
+lazy from cluster.text.output_files import write_atomically
+lazy from cluster.user_systems.logs.debugging import LogDebugger, LogRun
+lazy from cluster.user_systems.logs.files import open_input
+lazy from cluster.user_systems.sim.debugger.program import ProgramDebugger
+lazy from cluster.user_systems.sim.repros.repro import check_replay, check_servers, explain_difference
+lazy from cluster.user_systems.sim.run.state_options import parse_state_options
+lazy from cluster.user_systems.sim.search.sweep import open_program, open_servers
+lazy from cluster.user_systems.targets import kind_of
+lazy from tui.cli.debug.live import run_live_commands  # only a real cluster needs asyncio
+lazy from tui.cli.debug.repro_files import (
+    decode_any_repro,
+    divergence_note,
+    has_usable_recording,
+    open_stored_recording,
+)
+lazy from tui.cli.debug.script_debug import (
+    derive_script_exit_code,
+    fit_step_limit,
+    format_notices,
+    preview_run,
+    report_branch,
+)
+lazy from tui.cli.debug.sim_servers import load_server_argument
+lazy from tui.cli.own.lab_spec import parse_param
 
 if TYPE_CHECKING:
     from cluster.commands.script import ScriptLine
-    from cluster.debugger.debugger import ReadOnlyDebugger
-    from cluster.lab.session.recording import Recording
-    from cluster.reports.skips import RunWarning
-    from cluster.sim.debugging.debugger import Debugger
-    from cluster.user_systems.logs.debugging import LogRun
     from cluster.user_systems.sim.repros.repro import Program, ProgramRepro
     from tui.web.settings import ShareSettings
 
@@ -225,8 +262,6 @@ def command(
         _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "bugs", "tuning"))
         if is_interactive:
             return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write_output_file, for_us, share)
-        from tui.cli.debug.live import run_live_commands  # only a real cluster needs asyncio
-
         return run_live_commands(
             _build_lab_spec(target, nodes, bugs, tuning),
             for_us,
@@ -240,12 +275,6 @@ def command(
             "nothing to debug: pass a seed (such as 4), a repro file or a recording, or use --live to debug a real "
             "cluster"
         )
-    from cluster.lab.session.recording import Recording
-    from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
-    from cluster.sim.debugging.debugger import Debugger
-    from cluster.sim.sweep.options import build_template
-    from tui.cli.debug.script_debug import fit_step_limit
-
     debugger: ReadOnlyDebugger[Any]
     source = target
     warning = ""
@@ -277,8 +306,6 @@ def command(
         debugger = Debugger(fit_step_limit(setup, lines), _write_output_file)
         source = f"seed {target}"
     elif not program and (log := _open_log(target, test)):
-        from cluster.user_systems.logs.debugging import LogDebugger
-
         _reject_options(ctx, "cannot be used with a log", ("test",))
         debugger = LogDebugger(log, _write_output_file)
         notices = _mention_other_failures(log)
@@ -330,10 +357,6 @@ def _debug_simulation(
     debugger: Debugger, lines: Sequence[ScriptLine], run: _RunDebugger, *, is_plain_text: bool
 ) -> int:
     """Call `run`, and then report what the current branch did not run. `lines` is empty for a repro."""
-    from cluster.commands.script import parse_script_lines
-    from cluster.sim.reenactment.saved_branch import find_plan
-    from tui.cli.debug.script_debug import derive_script_exit_code, format_notices, preview_run, report_branch
-
     setup = debugger.run.setup
     if (plan := find_plan(debugger.run)) is not None:
         if is_plain_text:
@@ -359,8 +382,6 @@ def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
 
 def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[TuningChange, ...]) -> LabSpec:
     """Build the spec that `faultline live` would use, with message tracing enabled from the start."""
-    from cluster.lab.supervisor.profiles import check_spec
-
     if seed and not (seed.isascii() and seed.isdigit() and int(seed) <= SEED_MAX):
         raise UsageError(
             f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
@@ -371,15 +392,11 @@ def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[
 
 
 def _write_output_file(name: str, data: bytes) -> None:
-    from cluster.text.output_files import write_atomically
-
     write_atomically(Path(name), data)
 
 
 def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
     """Return the setup with the script at `path`, if there is one, and the script's lines."""
-    from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_script
-
     if not path:
         return setup, []
     name, text = read_script(path)
@@ -391,8 +408,6 @@ def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
 
 
 def _is_recording(path: str) -> bool:
-    from cluster.lab.session.recording_format import HEADER_PREFIX
-
     return starts_with(path, HEADER_PREFIX)
 
 
@@ -403,14 +418,6 @@ def _open_recording(
 
     Raise `UsageError` if the recording has no messages.
     """
-    from cluster.debugger.debugger import ReadOnlyDebugger
-    from cluster.debugger.user_systems.requests.debugger import RequestDebugger
-    from cluster.debugger.user_systems.run import ObservedRun
-    from cluster.lab.session.recorded_trace import load_observed_run, load_recorded_run
-    from cluster.reports.skips import INCOMPLETE_FILE, RunWarning
-    from cluster.telemetry.event_types.traffic import KIND_USER_NODES
-    from cluster.telemetry.events import LabOpened
-
     try:
         # Shrinking removes operations on purpose, so a repro gets no warning about what it did not test.
         warnings = [each for each in recording.list_warnings() if not is_repro or each.code == INCOMPLETE_FILE]
@@ -430,9 +437,6 @@ def _open_recording(
 
 
 def _reenact(path: str, fault_id: int) -> Setup:
-    from cluster.lab.session.recorded_reenactment import reenact_recording
-    from cluster.lab.session.recording import Recording
-    from cluster.reports.skips import INCOMPLETE_FILE
 
     def show_progress(text: str) -> None:
         if sys.stderr.isatty():
@@ -451,9 +455,6 @@ def _reenact(path: str, fault_id: int) -> Setup:
 
 def _open_log(path: str, test: str) -> LogRun | None:
     """Return None unless `path` is a file with state lines. A repro is one JSON document, which can quote some."""
-    from cluster.user_systems.logs.debugging import LogRun
-    from cluster.user_systems.logs.files import open_input
-
     if not Path(path).is_file():
         return None
     with open_input(path) as source:
@@ -477,11 +478,6 @@ def _open_repro(
     ctx: click.Context, path: str, program: Sequence[str], *, rerun: bool
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Open a repro at its violation. Return the debugger, and a warning if the replay differs from the stored run."""
-    from cluster.sim.debugging.debugger import Debugger
-    from cluster.sim.repros.repro import Repro, is_same_run, try_replay
-    from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
-    from tui.cli.debug.repro_files import decode_any_repro, divergence_note, has_usable_recording, open_stored_recording
-
     data = read_input(path, REPRO_BYTES_MAX)
     if data.startswith(RECORDING_MAGIC) and starts_with(path, GZIP_MAGIC):
         raise UsageError(f"{path} is a recording, but it is compressed: decompress it first with gunzip")
@@ -512,11 +508,6 @@ def _open_program_repro(
     ctx: click.Context, repro: ProgramRepro, path: str, argv: Sequence[str], *, rerun: bool
 ) -> tuple[ReadOnlyDebugger[Any], str]:
     """Run the program that the user named, or else open the repro's recording. Return the debugger and a warning."""
-    from cluster.user_systems.sim.debugger.program import ProgramDebugger
-    from cluster.user_systems.sim.repros.repro import check_replay, check_servers, explain_difference
-    from cluster.user_systems.targets import kind_of
-    from tui.cli.debug.repro_files import open_stored_recording
-
     kind = kind_of(repro.setup.options.servers)
     debugger: ReadOnlyDebugger[Any]
     warning = ""
@@ -541,11 +532,6 @@ def _open_program_repro(
 def _open_named_program(
     ctx: click.Context, repro: ProgramRepro, argv: Sequence[str]
 ) -> AbstractContextManager[Program]:
-    from cluster.user_systems.sim.run.state_options import parse_state_options
-    from cluster.user_systems.sim.search.sweep import open_program, open_servers
-    from tui.cli.debug.sim_servers import load_server_argument
-    from tui.cli.own.lab_spec import parse_param
-
     ctx.params.update(runtime="auto", repro=ctx.params["target"])  # load the file as `sim --repro` does
     file = load_server_argument(ctx, repro.setup.options.workload or "none")
     state_options = parse_state_options(ctx.params["watches"], ctx.params["invariants"])

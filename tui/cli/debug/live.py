@@ -16,6 +16,7 @@ from cluster.telemetry.specs import LabSpec
 from tui.cli.debug.text import run_and_report
 from tui.cli.exits import GOOD, print_error
 from tui.modes.picture.formats import add_drawn_formats
+lazy from cluster.lab.session.live_debugger import open_live_debugger
 
 if TYPE_CHECKING:
     from cluster.debugger.built_in.recorded_run import RecordedRun
@@ -46,8 +47,6 @@ def run_live_commands(
 @contextmanager
 def _run_lab_in_thread(spec: LabSpec, write_file: WriteFile, run_limit_us: Micros) -> Iterator[_BlockingDebugger]:
     """Run a lab on a background thread, so that its events are received while the prompt waits for input."""
-    from cluster.lab.session.live_debugger import open_live_debugger
-
     ready: Future[LiveDebugger] = Future()
     loop = asyncio.new_event_loop()
     stop = asyncio.Event()

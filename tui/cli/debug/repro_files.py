@@ -22,6 +22,9 @@ from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 from cluster.text.output_files import write_new_file
 from cluster.user_systems.targets import kind_of
+lazy from cluster.user_systems.sim.repros.repro import (
+    decode_program_repro,
+)  # the built-in cluster starts faster without it
 
 if TYPE_CHECKING:
     from cluster.user_systems.sim.repros.repro import ProgramRepro
@@ -39,10 +42,6 @@ def decode_any_repro(data: bytes, path: str) -> Repro | ProgramRepro:
     """Decode a repro of the built-in cluster or of a user's program. Raise `UsageError` if it is invalid."""
     if not is_program_repro(data, path):
         return decode_repro(data, path)
-    from cluster.user_systems.sim.repros.repro import (
-        decode_program_repro,
-    )  # the built-in cluster starts faster without it
-
     repro = decode_program_repro(data, path)
     assert repro is not None
     return repro

@@ -4,6 +4,7 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
+lazy import asyncio  # `debug --do` starts faster without it
 
 from msgspec.structs import replace
 
@@ -11,6 +12,19 @@ from tui.cli.debug.console import PdbConsole
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.share_options import mirror_modes
 from tui.modes.picture.formats import add_drawn_formats
+lazy from cluster.debugger.user_systems.run import ObservedRun
+lazy from cluster.lab.session.idle import IdleSession
+lazy from cluster.lab.session.live_debugger import open_live_debugger
+lazy from cluster.sim.debugging.branching import BranchingDebugger
+lazy from cluster.telemetry.view import ClusterView
+lazy from tui.app import DashboardOptions
+lazy from tui.cli.dashboard import DUMB_TERMINALS, build_app, require_terminal, run_app
+lazy from tui.modes.debugger.mode import DebuggerMode
+lazy from tui.modes.debugger.run import DebugRun
+lazy from tui.modes.debugger.state import DebuggerState, RunSource
+lazy from tui.modes.own.mode import ProgramDebuggerMode, UserNodeTimelineMode
+lazy from tui.modes.own.request_debugger.mode import RequestDebuggerMode
+lazy from tui.state import UiState
 
 if TYPE_CHECKING:
     from cluster.core.types import Micros
@@ -18,15 +32,12 @@ if TYPE_CHECKING:
     from cluster.telemetry.events import LabOpened
     from cluster.telemetry.specs import LabSpec
     from tui.app import FaultlineApp
-    from tui.modes.debugger.state import RunSource
     from tui.modes.debugger.target import DebugTarget
     from tui.web.settings import ShareSettings
 
 
 def supports_full_screen() -> bool:
     """Return whether the user is at a terminal that supports the full-screen UI."""
-    from tui.cli.dashboard import DUMB_TERMINALS
-
     return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
@@ -48,14 +59,6 @@ def show_debugger(
         share: If given, the settings of a web server that also shows the screen in browsers.
         notices: Lines to show until the first command runs. They do not affect the exit code.
     """
-    import asyncio  # `debug --do` starts faster without it
-
-    from cluster.debugger.user_systems.run import ObservedRun
-    from cluster.sim.debugging.branching import BranchingDebugger
-    from tui.cli.dashboard import require_terminal
-    from tui.modes.debugger.run import DebugRun
-    from tui.modes.debugger.state import RunSource
-
     require_terminal()
     own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
     if own_lab is not None and debugger.run.violation is not None and not debugger.step:
@@ -80,10 +83,6 @@ def show_live_debugger(
 
     `write_file` saves exports. `run_limit_us` is the time limit of the `to` and `continue` commands.
     """
-    import asyncio
-
-    from tui.cli.dashboard import require_terminal
-
     require_terminal()
     print_error(f"starting {spec.nodes} nodes …", GOOD)
     return asyncio.run(_debug_live_lab(spec, write_file, run_limit_us, share))
@@ -92,9 +91,8 @@ def show_live_debugger(
 async def _debug_live_lab(
     spec: LabSpec, write_file: WriteFile, run_limit_us: Micros, share: ShareSettings | None
 ) -> int:
-    from cluster.lab.session.live_debugger import open_live_debugger
-    from tui.modes.debugger.live_run import LiveDebugRun
-    from tui.modes.debugger.state import RunSource
+    # Before the lab starts, so that its events do not wait for the import.
+    from tui.modes.debugger.live_run import LiveDebugRun  # noqa: PLC0415
 
     async with open_live_debugger(spec, write_file, run_limit_us) as debugger:
         add_drawn_formats(debugger)
@@ -116,14 +114,6 @@ async def _run_debugger_screen(
 
     If the run's nodes are the user's own programs (`faultline own`), `own_lab` is the event that describes their lab.
     """
-    from cluster.lab.session.idle import IdleSession
-    from cluster.telemetry.view import ClusterView
-    from tui.app import DashboardOptions
-    from tui.cli.dashboard import build_app, run_app
-    from tui.modes.debugger.mode import DebuggerMode
-    from tui.modes.debugger.state import DebuggerState, RunSource
-    from tui.modes.own.mode import ProgramDebuggerMode, UserNodeTimelineMode
-    from tui.state import UiState
 
     def begin(app: FaultlineApp) -> None:
         prepare(app)
@@ -136,8 +126,6 @@ async def _run_debugger_screen(
     else:
         mode = ProgramDebuggerMode(run) if source is RunSource.SIMULATION else UserNodeTimelineMode(run)
         if run.view.branch.requests is not None:
-            from tui.modes.own.request_debugger.mode import RequestDebuggerMode
-
             mode = RequestDebuggerMode(run)
         own_lab = replace(own_lab, servers=())  # the dashboard for servers has neither a timeline nor a picture
     async with mirror_modes(share) as modes:

@@ -43,6 +43,7 @@ from tui.cli.own import own
 from tui.cli.own.examples import SERVER_NAMES
 from tui.cli.own.options import SERVER_OPTIONS, ProgramCommand, invariant_option, watch_option
 from tui.option_types import Duration, NumberRange, keep_going_option, list_given_options, reject_options, set_option
+lazy from tui.cli.debug.sim_repro import replay_repro  # a sweep starts faster without it
 
 EPILOG = """\b
 Examples:
@@ -298,7 +299,7 @@ def command(
         print_error("--jobs: ignored, because --engine uses the scheduler's workers", GOOD)
     if program:
         with imports_without_gc():
-            from tui.cli.debug.sim_program import simulate_program
+            from tui.cli.debug.sim_program import simulate_program  # noqa: PLC0415
 
         reject_options(ctx, _BUILT_IN_OPTIONS, "applies only to the built-in cluster, not to a program")
         if ctx.params["explore"] and ctx.get_parameter_source("jobs") is click.core.ParameterSource.DEFAULT:
@@ -311,16 +312,14 @@ def command(
         "applies only to a program, as in `faultline sim ./node.py -w echo`",
     )
     if repro:
-        from tui.cli.debug.sim_repro import replay_repro  # a sweep starts faster without it
-
         if ignored := list_given_options(ctx, allowed=("repro", "seeds", "out", "as_json")):
             print_error(f"{', '.join(ignored)}: ignored, because a repro file contains its own settings", GOOD)
         return replay_repro(repro, range(seeds[0], seeds[1] + 1), Path(out), as_json=as_json)
     with imports_without_gc():  # a program starts faster without the built-in simulator
-        from cluster.sim.sweep.report import build_report
-        from cluster.sim.sweep.repro_files import write_repros
-        from cluster.sim.sweep.seeds import sweep
-        from tui.cli.debug.sim_report import format_sweep_report
+        from cluster.sim.sweep.report import build_report  # noqa: PLC0415
+        from cluster.sim.sweep.repro_files import write_repros  # noqa: PLC0415
+        from cluster.sim.sweep.seeds import sweep  # noqa: PLC0415
+        from tui.cli.debug.sim_report import format_sweep_report  # noqa: PLC0415
 
     template = build_template(
         nodes=nodes,

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -21,9 +20,8 @@ from cluster.user_systems.sim.setup import ProgramSetup, parse_lines
 from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.options import remove_options
 from tui.cli.own.pages import format_command, read_server_file, warn_on_error
-
-if TYPE_CHECKING:
-    from tui.browser.run_page.page import Page
+lazy from tui.browser.run_page.page import Page
+lazy from tui.browser.run_page.timeline import Timeline
 
 _LOG_BYTES_MAX = 32 * 1024 * 1024  # as for one log in real time
 
@@ -67,9 +65,6 @@ def _build_page(
     diagnosis: Diagnosis | None,
     repro: str = "",
 ) -> Page:
-    from tui.browser.run_page.page import Page  # a passing sweep needs none of these
-    from tui.browser.run_page.timeline import Timeline
-
     file, identity = program.launcher.servers, program.identity
     secrets = program.launcher.kind.list_secrets()
     command = format_command(["sim", *remove_options(ctx.meta["arguments"], ("--page", "--out"))], secrets)

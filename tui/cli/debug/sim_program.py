@@ -62,6 +62,7 @@ from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 from tui.cli.own import own
 from tui.cli.own.lab_spec import parse_param, parse_shared_options
 from tui.option_types import list_given_options
+lazy from tui.cli.debug.sim_pdb import stop_at_breakpoints  # a sweep starts faster without the debugger
 
 _REPLAY_OPTIONS = ("program", "repro", "seeds", "out", "as_json", "jobs", "engine", "stop_after", "effort", "pdb")
 _STATE_OPTIONS = ("watches", "invariants")
@@ -125,8 +126,6 @@ def _debug_breakpoints(ctx: click.Context, repro: ProgramRepro | None) -> int:
         raise UsageError("--pdb prints no report, so it cannot be used with --json or --page")
     if options["watches"] or options["invariants"]:
         print_error("--watch and --invariant: ignored, because --pdb gives no verdict", GOOD)
-    from tui.cli.debug.sim_pdb import stop_at_breakpoints  # a sweep starts faster without the debugger
-
     first, last = options["seeds"]
     with open_program(options["program"], runtime_choice=options["runtime"]) as program:
         if repro:

@@ -29,6 +29,8 @@ from tui.cli.debug.console import PdbConsole
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 from tui.cli.help_wrapping import rewrap_help
 from tui.cli.launcher_name import with_launcher_name
+lazy from tui.cli.debug.sweep_progress import Progress
+lazy from tui.modes.debugger.questions.worker import QuestionWorker  # imports the simulator
 
 if TYPE_CHECKING:
     from cluster.sim.questions.answer import Answer
@@ -121,9 +123,6 @@ def run_and_report(
 
 
 def _answer_with_progress(question: Question) -> Answer:
-    from tui.cli.debug.sweep_progress import Progress
-    from tui.modes.debugger.questions.worker import QuestionWorker  # imports the simulator
-
     progress = Progress(seed_count=0)
     worker = QuestionWorker()
     worker.on_progress = lambda done, total: progress.show_line(f"what if: rerun {done + 1} of {total}")

@@ -9,6 +9,19 @@ from typing import TYPE_CHECKING
 
 from cluster.core.errors import FaultlineError, UsageError
 from tui.cli.user_paths import drills_home
+lazy from cluster.commands.normalization import match_name
+lazy from scenarios.backends.redis.embedded import find_server_program
+lazy from scenarios.catalog import builtin_summaries, load_pack_specs, load_specs, scan_packs
+lazy from scenarios.drill.engine.factory import load_drill_spec
+lazy from scenarios.drill.engine.selection import filter_by_family, pick_cause, pick_incident, seeded_specs
+lazy from scenarios.drill.lab.faults import LAB
+lazy from scenarios.drill.report.history import load_all
+lazy from scenarios.drill.servers.loading.systems import SYSTEMS, normalize_system
+lazy from scenarios.packs.discovery import SPEC_FILE
+lazy from scenarios.run.backend_overrides import check_packages
+lazy from scenarios.spec.backends import needed_backends
+lazy from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
+lazy from tui.modes.incidents.state import BROKEN
 
 if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
@@ -32,13 +45,6 @@ def choose_incident(
         lab: The `--lab` option, which selects a fault in a lab cluster instead of a catalog incident.
         cause: The `--cause` option, or "". Without it, the cause varies only if there is neither a slug nor a seed.
     """
-    from scenarios.catalog import load_pack_specs, load_specs
-    from scenarios.drill.engine.factory import load_drill_spec
-    from scenarios.drill.engine.selection import filter_by_family, pick_cause, pick_incident, seeded_specs
-    from scenarios.drill.lab.faults import LAB
-    from scenarios.drill.report.history import load_all
-    from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
-
     if sum(map(bool, (slug, family or any_incident, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
     if lab and cause:
@@ -69,19 +75,12 @@ def choose_incident(
 
 def is_newcomer() -> bool:
     """Return whether the user has yet to finish a drill."""
-    from scenarios.drill.report.history import load_all
-
     history, _ = load_all(drills_home())
     return not any(drill.ended for drill in history)
 
 
 def find_missing_backend(spec: IncidentSpec) -> str:
     """Return what to install before the incident can run, or ""."""
-    from scenarios.backends.redis.embedded import find_server_program
-    from scenarios.run.backend_overrides import check_packages
-    from scenarios.spec.backends import needed_backends
-    from tui.modes.incidents.state import BROKEN
-
     try:
         backends = needed_backends(spec.backends, spec.variant_settings(BROKEN))
         check_packages(backends, {})
@@ -94,11 +93,6 @@ def find_missing_backend(spec: IncidentSpec) -> str:
 
 def is_server_system(slug: str) -> bool:
     """Return whether SLUG names a server drill or one of its files. The user's incident of that name comes first."""
-    from cluster.commands.normalization import match_name
-    from scenarios.catalog import builtin_summaries, scan_packs
-    from scenarios.drill.servers.loading.systems import SYSTEMS, normalize_system
-    from scenarios.packs.discovery import SPEC_FILE
-
     if slug.endswith(".toml") and os.path.basename(slug) != SPEC_FILE:
         return True
     if normalize_system(slug) not in SYSTEMS or os.path.exists(os.path.join(slug, SPEC_FILE)):

@@ -46,13 +46,29 @@ from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_me
 from tui.cli.option_groups import SHARE_FLAGS, GroupedCommand
 from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
+lazy from cluster.text.escaping import CONTROL_CHARACTER
+lazy from cluster.text.plaintext import UNDECODABLE_BYTE
+lazy from scenarios.catalog import find_entry, pack_directory, resolve_incident
+lazy from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
+lazy from scenarios.drill.engine.resumable import ClaimedCheckpoint
+lazy from scenarios.drill.engine.team import Team
+lazy from scenarios.drill.report.debrief.timeline import format_repeat_command
+lazy from scenarios.drill.report.history import load_all
+lazy from scenarios.drill.report.saved_drill import QUIT
+lazy from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
+lazy from scenarios.drill.servers.loading.definition import build_spec
+lazy from scenarios.drill.servers.shell.guard import run_shell
+lazy from scenarios.drill.servers.shell.shells import find_drill
+lazy from scenarios.run.runner import choose_seed
+lazy from tui.cli.drill.join import find_drill_for_trainee, find_invited_cause, invite_trainee, join_drill
+lazy from tui.cli.drill.report import build_drill_json, format_drill_report
+lazy from tui.cli.drill.share import build_team, host_team_drill
+lazy from tui.modes.drill.run import DrillOptions
 
 if TYPE_CHECKING:
     from scenarios.drill.engine.plan import Plan
-    from scenarios.drill.engine.resumable import ClaimedCheckpoint
     from scenarios.drill.servers.loading.definition import ServerDrill
     from scenarios.drill.trainee.actions import DrillAction
-    from tui.modes.drill.run import DrillOptions
     from tui.web.settings import ShareSettings
 
 # The role in which a user joins a drill.
@@ -138,8 +154,6 @@ lost, a damaged cluster or the cause still present), 2 usage error, 3 not scored
 
 
 def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
-    from scenarios.catalog import resolve_incident
-
     text = " ".join(words)
     return text if not text or ctx.resilient_parsing or is_server_system(text) else resolve_incident(text)
 
@@ -235,12 +249,6 @@ def command(
     machine can run, one drill each. After that, you get an incident that is new to you or due for practice, and its
     name is hidden until the debrief.
     """
-    from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
-    from scenarios.drill.engine.resumable import ClaimedCheckpoint
-    from scenarios.drill.servers.loading.definition import build_spec
-    from scenarios.run.runner import choose_seed
-    from tui.modes.drill.run import DrillOptions
-
     if shell or saves_causes:
         return _open_shell(seed) if shell else _save_causes(slug, servers, choose_seed(seed), param)
     slug, servers = _select_servers(slug, servers)
@@ -252,8 +260,6 @@ def command(
     interactive = not script and sys.stdin.isatty() and not (as_json and is_background_job())
     _check_share_options(share, responders, role, script=bool(script), lines=lines, ascii_only=ascii_only)
     if role is not None:
-        from tui.cli.drill.join import find_drill_for_trainee, find_invited_cause, invite_trainee, join_drill
-
         if any_incident or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
         _check_choice_for_role(role, slug, cause)
@@ -376,9 +382,6 @@ def _save_causes(slug: str, servers: str | None, seed: int, params: tuple[str, .
 
 
 def _open_shell(seed: int | None) -> int:
-    from scenarios.drill.servers.shell.guard import run_shell
-    from scenarios.drill.servers.shell.shells import find_drill
-
     _reject_parameters("--shell", lambda parameter: parameter not in ("shell", "seed"))
     run_shell(find_drill(seed), is_interactive=True)
     return GOOD
@@ -386,8 +389,6 @@ def _open_shell(seed: int | None) -> int:
 
 def _check_choice_for_role(role: JoinRole, slug: str, cause: str) -> None:
     """Raise `UsageError` if a user who joins in `role` may not choose the incident or its cause."""
-    from scenarios.catalog import pack_directory
-
     if slug and role != "instructor" and not (role == "trainee" and pack_directory(slug)):
         raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
     if cause and not (slug and role == "instructor"):
@@ -405,8 +406,6 @@ def _reject_trainee_options(role: JoinRole, *, has_script: bool, has_result: boo
 
 def _check_rules(requested: int | None, role: JoinRole | None) -> None:
     """Raise `UsageError` if `--rules` cannot be followed."""
-    from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
-
     if requested is None:
         return
     if not 2 <= requested <= CURRENT_RULES_VERSION:
@@ -445,9 +444,6 @@ def _host_team_drill_and_report(
     options: DrillOptions, responders: tuple[str, ...], share: ShareSettings, sink: ResultSink, *, as_json: bool
 ) -> int:
     """Host a team drill, print its result and return the exit code."""
-    from scenarios.drill.engine.team import Team
-    from tui.cli.drill.share import build_team, host_team_drill
-
     saved_members = options.checkpoint.log.members if options.checkpoint is not None else ()
     team = Team(saved_members) if saved_members else build_team(responders)
     try:
@@ -502,9 +498,6 @@ def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
 
 def _normalize_name(name: str) -> str:
     """Collapse the spaces in `--name`. Raise `UsageError` if it is too long or not printable."""
-    from cluster.text.escaping import CONTROL_CHARACTER
-    from cluster.text.plaintext import UNDECODABLE_BYTE
-
     normalized = " ".join(name.split())
     if len(normalized) > NAME_CHARS_MAX:
         raise UsageError(f"--name: {len(normalized)} characters exceed the limit of {NAME_CHARS_MAX}; shorten it")
@@ -518,8 +511,6 @@ def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> s
 
     Raise `UsageError` if the incident cannot be found, or if `requested_slug` names a different incident.
     """
-    from scenarios.catalog import find_entry
-
     slug = checkpoint.log.plan.slug
     if requested_slug not in ("", slug):
         raise UsageError(
@@ -539,11 +530,6 @@ def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> s
 
 def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
     """Print the last drill's result, if there is one, and say which files were written."""
-    from scenarios.drill.report.debrief.timeline import format_repeat_command
-    from scenarios.drill.report.history import load_all
-    from scenarios.drill.report.saved_drill import QUIT
-    from tui.cli.drill.report import build_drill_json, format_drill_report
-
     if (drill := sink.latest) is None:
         return
     history, _ = load_all(drills_home())

@@ -7,8 +7,10 @@ import shlex
 import time
 from collections.abc import Collection, Iterable, Sequence
 from typing import TYPE_CHECKING
+lazy import asyncio
 
 import click
+lazy from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.text.columns import align_columns
@@ -17,9 +19,23 @@ from tui.cli.exits import GOOD, INTERRUPTED, USAGE, print_error
 from tui.cli.incident.options import JSON_OPTION, print_progress, print_result
 from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import output_width, wrap_labelled
+lazy from scenarios.catalog import load_specs
+lazy from scenarios.drill.engine.resumable import list_resumable
+lazy from scenarios.drill.report.comparison import compare, exclusion_reason
+lazy from scenarios.drill.report.history import load_all
+lazy from scenarios.drill.report.lasting_changes import find_lasting_changes, format_change_cell
+lazy from scenarios.drill.report.postmortem import render_postmortem, render_timeline
+lazy from scenarios.drill.report.practice import due_times_by_slug, list_due_drills
+lazy from scenarios.drill.report.results import Result, ResultSet, find_spec, read_results, spec_for_reports
+lazy from scenarios.drill.scoring.scorer import score_drill
+lazy from scenarios.drill.servers.progress import summarize_progress
+lazy from tui.cli.drill.comparison import format_comparison, format_csv, list_notes
+lazy from tui.cli.drill.full_screen import show_debrief, supports_full_screen
+lazy from tui.cli.drill.lasting_changes import explain_change_column, format_all_changes, format_risky_changes
+lazy from tui.cli.drill.report import build_result_json, format_drill_report, with_effects
+lazy from tui.cli.drill.trends import format_trends, list_trends
 
 if TYPE_CHECKING:
-    from scenarios.drill.report.results import Result, ResultSet
     from scenarios.drill.report.saved_drill import SavedDrill
     from scenarios.drill.servers.progress import Progress
 
@@ -73,9 +89,6 @@ def command(
     that you have solved. With FILEs, compare scores and response times, and show the weak areas of each person and of
     the team. Each FILE is the output of `drill --out`, `drill --json` or `drills --json`, or a directory of such files.
     """
-    from scenarios.drill.report.results import read_results
-    from tui.cli.drill.lasting_changes import format_all_changes
-
     if debrief + postmortem + timeline + due + rescore + changes + as_csv > 1:
         raise UsageError("choose only one of --due, --score, --changes, --debrief, --postmortem, --timeline and --csv")
     other_formats = {"--debrief": debrief, "--postmortem": postmortem, "--timeline": timeline, "--csv": as_csv}
@@ -107,9 +120,6 @@ def command(
 
 def _load_own_results() -> ResultSet:
     """Load the user's own drills, and report the files that cannot be read."""
-    from scenarios.drill.report.history import load_all
-    from scenarios.drill.report.results import Result, ResultSet
-
     own, errors = load_all(drills_home())
     for error in errors:
         print_error(error, USAGE)
@@ -129,17 +139,10 @@ def _build_results_json(results: Sequence[Result]) -> dict[str, object]:
 
 
 def _build_drills_json(drills: Iterable[SavedDrill]) -> list[dict[str, object]]:
-    from tui.cli.drill.report import build_result_json
-
     return [build_result_json(drill) for drill in drills]
 
 
 def _print_comparison(found: ResultSet, files: Sequence[str], *, as_json: bool) -> None:
-    from scenarios.drill.report.comparison import compare
-    from tui.cli.drill.comparison import format_comparison
-    from tui.cli.drill.lasting_changes import explain_change_column, format_risky_changes
-    from tui.cli.drill.trends import format_trends, list_trends
-
     trends = list_trends(found.results)
     document = {
         **_build_results_json(found.results),
@@ -157,18 +160,12 @@ def _print_comparison(found: ResultSet, files: Sequence[str], *, as_json: bool) 
 
 
 def _find_newest(drills: Sequence[SavedDrill], purpose: str) -> SavedDrill:
-    from tui.cli.drill.report import with_effects
-
     if not drills:
         raise UsageError(f"cannot {purpose}: there are no saved drills; start one with `faultline drill`")
     return with_effects(max(drills, key=lambda drill: drill.at_s))
 
 
 def _open_debrief(drills: Sequence[SavedDrill]) -> int:
-    import asyncio
-
-    from tui.cli.drill.full_screen import show_debrief, supports_full_screen
-
     newest = _find_newest(drills, "open a debrief")
     if not supports_full_screen():
         raise UsageError("--debrief needs a terminal; use --score for a text report")
@@ -177,19 +174,12 @@ def _open_debrief(drills: Sequence[SavedDrill]) -> int:
 
 def _print_postmortem_or_timeline(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
     """Print the post-mortem or the timeline of the newest drill."""
-    from scenarios.drill.report.postmortem import render_postmortem, render_timeline
-    from scenarios.drill.report.results import spec_for_reports
-
     newest = _find_newest(drills, "write a timeline" if timeline else "write a post-mortem")
     render = render_timeline if timeline else render_postmortem
     print(render(newest, spec_for_reports(newest)), end="")
 
 
 def _print_csv(result_set: ResultSet) -> None:
-    from msgspec.structs import replace
-
-    from tui.cli.drill.comparison import format_csv, list_notes
-
     named = tuple(replace(result, person=result.person or UNNAMED_TRAINEE) for result in result_set.results)
     print(format_csv(replace(result_set, results=named)), end="")
     for note in list_notes(result_set):
@@ -197,10 +187,6 @@ def _print_csv(result_set: ResultSet) -> None:
 
 
 def _rescore_and_print(result_set: ResultSet, *, as_json: bool) -> None:
-    from msgspec.structs import replace
-
-    from tui.cli.drill.report import format_drill_report
-
     results = [replace(result, drill=_recompute_score(result.drill)) for result in result_set.results]
     drills = [result.drill for result in results]
     print_result(
@@ -215,11 +201,6 @@ def _recompute_score(drill: SavedDrill) -> SavedDrill:
 
     Scoring needs the incident's spec. If the incident is not installed, keep the saved score.
     """
-    from msgspec.structs import replace
-
-    from scenarios.drill.report.results import find_spec
-    from scenarios.drill.scoring.scorer import score_drill
-
     spec = find_spec(drill)
     if spec is None:
         print_error(f"{drill.log.plan.slug} is not installed, so its saved score is shown and not recomputed", GOOD)
@@ -231,11 +212,6 @@ def _recompute_score(drill: SavedDrill) -> SavedDrill:
 
 
 def _print_history(results: Sequence[Result], *, as_json: bool) -> None:
-    from scenarios.drill.report.practice import due_times_by_slug
-    from scenarios.drill.servers.progress import summarize_progress
-    from tui.cli.drill.lasting_changes import explain_change_column
-    from tui.cli.drill.trends import format_trends, list_trends
-
     drills = [result.drill for result in results]
     trends = list_trends(results)
     progress = summarize_progress(drills)
@@ -256,8 +232,6 @@ def _print_history(results: Sequence[Result], *, as_json: bool) -> None:
 
 
 def _format_progress(progress_by_system: dict[str, Progress]) -> list[str]:
-    from scenarios.drill.report.lasting_changes import format_change_cell
-
     cells = [("system", "solved", "cause", "best score", "changes")]
     for system, progress in progress_by_system.items():
         heading = (mask_controls(system), f"{len(progress.solved)} of {progress.causes}")
@@ -273,8 +247,6 @@ def _format_progress(progress_by_system: dict[str, Progress]) -> list[str]:
 
 def _describe_resumable_drills() -> Iterable[str]:
     """Yield a notice for each resumable drill, without the incident's name, which the trainee may not know yet."""
-    from scenarios.drill.engine.resumable import list_resumable
-
     for _, drill in list_resumable(drills_home()):
         until = time.strftime("%H:%M", time.localtime(drill.resumable_until_s))
         yield (
@@ -284,11 +256,6 @@ def _describe_resumable_drills() -> Iterable[str]:
 
 
 def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
-    from scenarios.catalog import load_specs
-    from scenarios.drill.report.practice import due_times_by_slug, list_due_drills
-    from scenarios.drill.report.results import Result
-    from tui.cli.drill.lasting_changes import explain_change_column
-
     now_s = time.time()
     when = due_times_by_slug(drills)
     due_drills = list_due_drills(load_specs(), drills, now_s)
@@ -334,8 +301,6 @@ def _format_table(
     drills: Sequence[SavedDrill], due_text_by_slug: dict[str, str], date_format: str, omitted: Collection[str]
 ) -> list[str]:
     """Format the drills as a table without the `omitted` columns. `date_format` is a format of `strftime`."""
-    from scenarios.drill.report.lasting_changes import find_lasting_changes, format_change_cell
-
     columns = [column for column in _HISTORY_ALIGNMENT if column not in omitted]
     cells = [columns]
     newest_rules = _newest_rules_version(drills)
@@ -367,8 +332,6 @@ def _format_points(drill: SavedDrill, newest_rules_version: int) -> str:
 
 def _describe_incomparability(drill: SavedDrill, newest_rules_version: int) -> str:
     """Return why a finished drill's score is not comparable with the other listed scores, or "" if it is."""
-    from scenarios.drill.report.comparison import exclusion_reason
-
     if not drill.has_final_score:
         return ""
     is_older = drill.log.rules_version != newest_rules_version

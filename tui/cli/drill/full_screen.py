@@ -9,26 +9,29 @@ from typing import TYPE_CHECKING
 from tui.cli.drill.output import is_terminal_lost
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home
+lazy from cluster.lab.session.idle import IdleSession
+lazy from cluster.telemetry.view import EMPTY
+lazy from scenarios.drill.engine.resumable import list_resumable
+lazy from tui.app import DashboardOptions, FaultlineApp
+lazy from tui.cli.dashboard import DUMB_TERMINALS, build_app, require_terminal, run_app
+lazy from tui.modes.drill.handle import open_sole_handle
+lazy from tui.modes.drill.mode import DrillMode
+lazy from tui.modes.drill.past import PastDrill
+lazy from tui.modes.drill.run import DrillRun
+lazy from tui.modes.drill.state import CONSOLE_SCREEN
+lazy from tui.state import UiState
 
 if TYPE_CHECKING:
     from scenarios.drill.report.saved_drill import SavedDrill
-    from tui.modes.drill.run import DrillOptions, DrillRun
-    from tui.state import UiState
+    from tui.modes.drill.run import DrillOptions
 
 
 def supports_full_screen() -> bool:
-    from tui.cli.dashboard import DUMB_TERMINALS
-
     return sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
 def run_full_screen_drill(options: DrillOptions) -> bool:
     """Run drills in the full-screen console. Return True if a signal or a lost terminal ended the console."""
-    from tui.cli.dashboard import require_terminal
-    from tui.modes.drill.run import DrillRun
-    from tui.modes.drill.state import CONSOLE_SCREEN
-    from tui.state import UiState
-
     require_terminal()
     drill = DrillRun(options)
     ui = UiState(screen=CONSOLE_SCREEN, has_lab=False, ascii=options.ascii_only)
@@ -37,13 +40,6 @@ def run_full_screen_drill(options: DrillOptions) -> bool:
 
 async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
     """Run the Textual app. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
-    from cluster.lab.session.idle import IdleSession
-    from cluster.telemetry.view import EMPTY
-    from scenarios.drill.engine.resumable import list_resumable
-    from tui.app import DashboardOptions, FaultlineApp
-    from tui.cli.dashboard import build_app, run_app
-    from tui.modes.drill.handle import open_sole_handle
-    from tui.modes.drill.mode import DrillMode
 
     def begin(app: FaultlineApp) -> None:
         app.context.controller_for_class(DrillMode).enter()
@@ -64,15 +60,6 @@ async def _run_app(drill: DrillRun, ui: UiState, theme: str) -> bool:
 
 async def show_debrief(drill: SavedDrill, history: Sequence[SavedDrill]) -> bool:
     """Show the debrief of a saved drill. Return True if a signal ended it."""
-    from cluster.lab.session.idle import IdleSession
-    from cluster.telemetry.view import EMPTY
-    from tui.app import DashboardOptions
-    from tui.cli.dashboard import build_app, require_terminal, run_app
-    from tui.modes.drill.mode import DrillMode
-    from tui.modes.drill.past import PastDrill
-    from tui.modes.drill.state import CONSOLE_SCREEN
-    from tui.state import UiState
-
     require_terminal()
     session = IdleSession()
     mode = DrillMode(PastDrill(drill, history))

@@ -19,6 +19,7 @@ import msgspec
 from cluster.core.errors import UsageError
 from cluster.text.escaping import escape_controls
 from cluster.text.output_files import replacing, require_writable, write_atomically
+lazy from tui.cli.drill.report import build_drill_json
 
 if TYPE_CHECKING:
     from scenarios.drill.report.saved_drill import SavedDrill
@@ -54,8 +55,6 @@ class ResultSink:
 
     def add(self, drill: SavedDrill) -> None:
         """Accept a result. A failed write is recorded in `errors`, so that the debrief is still shown."""
-        from tui.cli.drill.report import build_drill_json
-
         self.latest = drill
         if not self._file:
             return

@@ -6,6 +6,9 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from tui.cli.incident.options import print_progress
+lazy from cluster.commands.script import SCRIPT_LINES_MAX
+lazy from scenarios.drill.servers.loading.definition import build_spec, has_causes_file, plan_server_drill
+lazy from scenarios.drill.trainee.actions import Verb, parse_drill_script
 
 if TYPE_CHECKING:
     from scenarios.drill.engine.plan import Plan
@@ -21,8 +24,6 @@ class DrillScript(NamedTuple):
     @classmethod
     def read(cls, path: str) -> DrillScript:
         """Raise `UsageError` if the script is unreadable or too large."""
-        from cluster.commands.script import SCRIPT_LINES_MAX
-
         name, text = read_script(path)
         for number, line in enumerate(text.splitlines(), 1):
             if number > SCRIPT_LINES_MAX:
@@ -35,8 +36,6 @@ class DrillScript(NamedTuple):
 
     def parse(self, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
         """Raise one `UsageError` that lists all invalid lines."""
-        from scenarios.drill.trainee.actions import parse_drill_script
-
         actions = parse_drill_script(self.text, self.name, spec, plan.choices, plan.former_choices)
         if not actions:
             print_progress(f"warning: {self.name}: the drill script has no commands, so no actions will be taken")
@@ -44,9 +43,6 @@ class DrillScript(NamedTuple):
 
     def check_before_baseline(self, draft: ServerDrill, level: int) -> None:
         """Raise `UsageError` for the lines that are invalid whatever the application's baseline turns out to be."""
-        from scenarios.drill.servers.loading.definition import build_spec, has_causes_file, plan_server_drill
-        from scenarios.drill.trainee.actions import parse_drill_script
-
         lines = self.text.splitlines()
         if not has_causes_file(draft.source):  # the baseline decides which diagnoses exist, and their texts
             lines = ["" if _is_diagnosis(line) else line for line in lines]
@@ -56,6 +52,4 @@ class DrillScript(NamedTuple):
 
 
 def _is_diagnosis(line: str) -> bool:
-    from scenarios.drill.trainee.actions import Verb
-
     return Verb.DIAGNOSE in line.lower().split()[:3]  # the verb may follow a time, as in `at 25 diagnose`

@@ -4,21 +4,38 @@ import os
 import shlex
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
+lazy import asyncio
+
+lazy from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.passwords import MASK, mask_passwords
 from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
+lazy from scenarios.drill.report.history import load_all
+lazy from scenarios.drill.servers.loading.definition import (
+    Setup,
+    build_survey_lab,
+    find_files,
+    has_causes_file,
+    load_server_drill,
+    uses_drivers,
+    write_causes,
+)
+lazy from scenarios.drill.servers.own.baseline import Baseline, RouteUsage, TableUsage
+lazy from scenarios.drill.servers.own.calls import Route
+lazy from scenarios.drill.servers.own.preparation import prepare_drill
+lazy from scenarios.drill.servers.progress import find_untried_system, load_next_drill
+lazy from scenarios.spec.causes import RANDOM_CAUSE
+lazy from tui.cli.launcher_name import with_launcher_name
+lazy from tui.cli.own.lab_spec import parse_param
 
 if TYPE_CHECKING:
-    from scenarios.drill.servers.loading.definition import ServerDrill, Setup
+    from scenarios.drill.servers.loading.definition import ServerDrill
 
 
 def choose_next_system() -> str | None:
     """Announce and return the system of the next drill on real servers, or return None once the incidents are next."""
-    from scenarios.drill.report.history import load_all
-    from scenarios.drill.servers.progress import find_untried_system
-
     history, _ = load_all(drills_home())
     system = find_untried_system(history)
     if not system:
@@ -43,10 +60,6 @@ def choose_server_drill(
     Measuring an application's baseline takes many seconds. Before that, a draft of the drill is loaded and passed to
     `check`, so that a mistake in an option is reported at once.
     """
-    from scenarios.drill.report.history import load_all
-    from scenarios.drill.servers.loading.definition import has_causes_file, load_server_drill
-    from scenarios.drill.servers.progress import load_next_drill
-    from scenarios.spec.causes import RANDOM_CAUSE
 
     def load(setup: Setup) -> ServerDrill:
         if seed is not None or cause.lower() not in ("", RANDOM_CAUSE):
@@ -80,12 +93,6 @@ def _assume_baseline(source: str, setup: Setup) -> Setup:
 
     It yields every cause that a measured baseline could, so a name that it lacks is certainly wrong.
     """
-    from msgspec.structs import replace
-
-    from scenarios.drill.servers.loading.definition import build_survey_lab
-    from scenarios.drill.servers.own.baseline import Baseline, RouteUsage, TableUsage
-    from scenarios.drill.servers.own.calls import Route
-
     nodes = build_survey_lab(source, setup).user_nodes
     assert nodes is not None
     assert nodes.servers is not None
@@ -115,12 +122,6 @@ def prepare_servers(
     before_start: Callable[[Setup], None] | None = None,
 ) -> ServerDrill:
     """Return the drill that `load` chooses. A team's own application runs once before that."""
-    import asyncio
-
-    from scenarios.drill.servers.loading.definition import Setup, uses_drivers
-    from scenarios.drill.servers.own.preparation import prepare_drill
-    from tui.cli.own.lab_spec import parse_param
-
     setup = Setup(dict(map(parse_param, params)))
     for name, value in setup.params.items():
         if value == MASK:  # from a printed command
@@ -134,9 +135,6 @@ def prepare_servers(
 
 def save_causes(source: str, seed: int, params: Sequence[str]) -> None:
     """Write the generated causes beside the application's file."""
-    from scenarios.drill.servers.loading.definition import find_files, load_server_drill, write_causes
-    from tui.cli.launcher_name import with_launcher_name
-
     if not source.endswith(".toml"):
         raise UsageError(f"--save-causes needs your own application's file; {source} has its causes already")
     _, path = find_files(source)

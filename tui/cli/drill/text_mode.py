@@ -13,6 +13,15 @@ from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from tui.cli.drill.output import is_terminal_lost
 from tui.cli.incident.options import print_progress
 from tui.cli.input_lines import InputLines
+lazy from cluster.core.errors import FaultlineError
+lazy from scenarios.drill.engine.attach import serve_drill
+lazy from scenarios.drill.engine.checkpoints import checkpointing
+lazy from scenarios.drill.engine.factory import create_session
+lazy from scenarios.drill.engine.host_load import LoadProbes
+lazy from scenarios.drill.report.saved_drill import ENDED_EARLY
+lazy from scenarios.drill.trainee.queries import format_help
+lazy from scenarios.drill.trainee.text_prompt import TextPrompt
+lazy from tui.cli.wrapping import wrap_labelled
 
 if TYPE_CHECKING:
     from scenarios.drill.engine.driver import Servers
@@ -34,11 +43,6 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
 
     `actions` come from a script. With `interactive`, the trainee types commands at a text prompt.
     """
-    from scenarios.drill.engine.checkpoints import checkpointing
-    from scenarios.drill.engine.factory import create_session
-    from scenarios.drill.engine.host_load import LoadProbes
-    from scenarios.drill.report.saved_drill import ENDED_EARLY
-
     spec = options.spec
     checkpoint = options.checkpoint
     began_s = time.monotonic()
@@ -85,11 +89,6 @@ async def _run_session(
     session: DrillSession, options: DrillOptions, plan: Plan, in_shell: asyncio.Event, *, interactive: bool
 ) -> DrillLog:
     """Run the session and return its log. With `interactive`, also read commands from standard input."""
-    from cluster.core.errors import FaultlineError
-    from scenarios.drill.engine.attach import serve_drill
-    from scenarios.drill.trainee.text_prompt import TextPrompt
-    from tui.cli.wrapping import wrap_labelled
-
     spec = options.spec
     prompt = TextPrompt(session, spec, plan)
 
@@ -158,9 +157,6 @@ async def _leave_after_read_error(lines: InputLines) -> None:
 
 
 def _print_introduction(session: DrillSession, spec: IncidentSpec) -> None:
-    from scenarios.drill.trainee.queries import format_help
-    from tui.cli.wrapping import wrap_labelled
-
     if spec.report.goal:
         print(wrap_labelled(f"Service objective: {spec.report.goal}."))
     print(wrap_labelled(_GREETING))
@@ -176,6 +172,4 @@ def _print_introduction(session: DrillSession, spec: IncidentSpec) -> None:
 
 
 def _print_event(at_s: float, text: str) -> None:
-    from tui.cli.wrapping import wrap_labelled
-
     print(wrap_labelled(f"{format_minutes(at_s):>5}  {text}"), file=sys.stderr)

@@ -20,10 +20,32 @@ from tui.cli.incident.playlist import PLAYLIST as PLAYLIST
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.option_groups import SHARE_FLAGS, GroupedCommand
 from tui.cli.share_options import mirror_modes, reject_share, share_options
+lazy from cluster.lab.session.idle import IdleSession
+lazy from cluster.telemetry.view import EMPTY
+lazy from cluster.text.phrases import format_count
+lazy from scenarios.catalog import command_argument, find_entry, load_incident, resolve_incident, scan_packs
+lazy from scenarios.packs.discovery import SPEC_FILE
+lazy from scenarios.records.outcome import variant_name
+lazy from scenarios.spec.questions import FIX_QUESTION, describe_right_answer, describe_wrong_answers
+lazy from scenarios.talks.loading import SHIPPED_TALKS
+lazy from scenarios.verdict.verdicts import last_good_pair, last_runs
+lazy from tui.app import DashboardOptions
+lazy from tui.cli.dashboard import build_app, require_terminal, run_app
+lazy from tui.cli.incident.page_file import check_page_file, write_page_file
+lazy from tui.cli.incident.rehearsal import Rehearsal, RehearsalResult, format_rehearsal
+lazy from tui.cli.incident.talk import run_talk
+lazy from tui.modes.demo.export import build_demo_page
+lazy from tui.modes.demo.mode import DemoMode
+lazy from tui.modes.demo.panes.steps import recording_label
+lazy from tui.modes.demo.recordings import find_shipped_pair
+lazy from tui.modes.demo.state import DemoState
+lazy from tui.modes.incidents.loading import build_incident_details
+lazy from tui.modes.incidents.mode import IncidentsMode
+lazy from tui.shell.painting.theming import load_styles
+lazy from tui.state import UiState
 
 if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
-    from tui.state import UiState
     from tui.web.settings import ShareSettings
 
 MINUTES_PER_INCIDENT = 4  # default presentation time per incident
@@ -38,8 +60,6 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter | None, text: st
     """Parse `--only`, a list of incident names, numbers or paths, into slugs in the given order."""
     if ctx.resilient_parsing:
         return ()
-    from scenarios.catalog import resolve_incident
-
     names = [text] if os.path.exists(text) else [name.strip() for name in text.split(",") if name.strip()]
     if text and not names:
         raise UsageError("--only: expected a comma-separated list of incidents")
@@ -47,9 +67,6 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter | None, text: st
 
 
 def _is_talk(name: str) -> bool:
-    from scenarios.packs.discovery import SPEC_FILE
-    from scenarios.talks.loading import SHIPPED_TALKS
-
     return name.strip().lower() in SHIPPED_TALKS or (name.endswith(".toml") and Path(name).name != SPEC_FILE)
 
 
@@ -122,18 +139,12 @@ def command(
     Press n to step through each incident: question, broken run, fixes, fixed run, lesson. At the fixes, press the
     letter of the audience's answer, and r to run it. Press A to restart the current incident.
     """
-    from tui.cli.dashboard import require_terminal
-    from tui.modes.demo.state import DemoState
-    from tui.state import UiState
-
     context = click.get_current_context()
     if name is not None:
         if only or talk is not None:
             raise UsageError(f"{name[:40]!r} cannot be combined with --talk or --only; choose one of them")
         talk, only = (name, ()) if _is_talk(name) else (None, _parse_incidents(context, None, name))
     if talk is not None:
-        from tui.cli.incident.talk import run_talk
-
         if only or minutes:
             raise UsageError("--only and --minutes choose incidents, and cannot be combined with --talk")
         return run_talk(talk, list_only, start_at, rehearse, recorded, export, theme, ascii_only, runs, share)
@@ -187,8 +198,6 @@ def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str,
 
 def _usable_pack_slugs() -> Iterator[str]:
     """Yield the slug of each incident pack that can be loaded. Warn about the other packs."""
-    from scenarios.catalog import scan_packs
-
     for entry in scan_packs()[0]:
         try:
             _load_spec(entry.row.slug)
@@ -199,18 +208,11 @@ def _usable_pack_slugs() -> Iterator[str]:
 
 
 def _load_spec(slug: str) -> IncidentSpec:
-    from scenarios.catalog import load_incident
-
     return load_incident(slug).spec
 
 
 def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Path) -> None:
     """Print the playlist with start times and prompts, and whether each incident has been rehearsed here."""
-    from scenarios.records.outcome import variant_name
-    from scenarios.verdict.verdicts import last_good_pair, last_runs
-    from tui.modes.demo.panes.steps import recording_label
-    from tui.modes.demo.recordings import find_shipped_pair
-
     slugs = tuple(slugs)
     missing = 0
     for index, (slug, headline) in enumerate(zip(slugs, _load_headlines(slugs), strict=True)):
@@ -231,10 +233,6 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs_dir: Pa
 
 def _list_prompts(slug: str) -> Iterator[str]:
     """Yield the presenter's notes, which the audience's screen does not show."""
-    from scenarios.catalog import find_entry
-    from scenarios.spec.questions import FIX_QUESTION, describe_right_answer, describe_wrong_answers
-    from tui.modes.incidents.loading import build_incident_details
-
     incident = build_incident_details(find_entry(slug))
     question, answers = incident.questions.opening
     yield f"Ask the audience: {question} {describe_right_answer(answers)}".rstrip()
@@ -247,11 +245,6 @@ def _export(
     slugs: Sequence[str], runs_dir: Path, file: str, ui: UiState, theme: str, *, rehearse: bool, recorded: bool
 ) -> int:
     """Write the playlist as a web page. First rehearse the incidents without a recording, or all with `rehearse`."""
-    from cluster.text.phrases import format_count
-    from tui.cli.incident.page_file import check_page_file, write_page_file
-    from tui.modes.demo.export import build_demo_page
-    from tui.shell.painting.theming import load_styles
-
     if rehearse and recorded:
         raise UsageError("--rehearse makes new recordings, and cannot be combined with --recorded")
     check_page_file(file)
@@ -267,8 +260,6 @@ def _export(
 
 def _rehearse(slugs: Iterable[str], runs_dir: Path) -> int:
     """Rehearse each incident and print the results. Return a nonzero exit code if any is not ready."""
-    from scenarios.catalog import command_argument
-    from tui.cli.incident.rehearsal import Rehearsal, RehearsalResult, format_rehearsal
 
     async def rehearse_all() -> dict[str, RehearsalResult]:
         rehearsal = Rehearsal(runs_dir)
@@ -303,16 +294,11 @@ def _load_headlines(slugs: Iterable[str]) -> tuple[str, ...]:
 
 
 def _find_recording(slug: str, runs_dir: Path) -> tuple[Path, Path] | None:
-    from scenarios.verdict.verdicts import last_good_pair
-    from tui.modes.demo.recordings import find_shipped_pair
-
     return last_good_pair(runs_dir, slug) or find_shipped_pair(slug)
 
 
 def _require_recorded_pairs(slugs: Sequence[str], runs_dir: Path) -> dict[str, tuple[Path, Path]]:
     """Return the recorded broken and fixed runs of each incident. Raise an error if any has none."""
-    from scenarios.catalog import command_argument
-
     pairs = {slug: pair for slug in slugs if (pair := _find_recording(slug, runs_dir))}
     if missing := [slug for slug in slugs if slug not in pairs]:
         only = ",".join(map(command_argument, missing))
@@ -321,13 +307,6 @@ def _require_recorded_pairs(slugs: Sequence[str], runs_dir: Path) -> dict[str, t
 
 
 async def _run_presentation(ui: UiState, runs_dir: Path, theme: str, share: ShareSettings | None) -> int:
-    from cluster.lab.session.idle import IdleSession
-    from cluster.telemetry.view import EMPTY
-    from tui.app import DashboardOptions
-    from tui.cli.dashboard import build_app, run_app
-    from tui.modes.demo.mode import DemoMode
-    from tui.modes.incidents.mode import IncidentsMode
-
     session = IdleSession()
     async with mirror_modes(share) as modes:
         options = DashboardOptions(

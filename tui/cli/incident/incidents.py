@@ -5,6 +5,9 @@ import click
 from tui.cli.exits import GOOD, USAGE
 from tui.cli.incident.options import JSON_OPTION, RUNS_OPTION, ensure_runs_dir, print_progress, print_result
 from tui.cli.wrapping import wrap_report
+lazy from scenarios.catalog import errors_without_entry, list_entries, scan_specs
+lazy from scenarios.verdict.incident_list import format_incident_list, incident_list_to_json
+lazy from scenarios.verdict.verdicts import last_runs
 
 
 @click.command("incidents")
@@ -15,10 +18,6 @@ def command(runs: str, as_json: bool) -> int:
 
     The exit code is 2 if an incident spec is invalid.
     """
-    from scenarios.catalog import errors_without_entry, list_entries, scan_specs
-    from scenarios.verdict.incident_list import format_incident_list, incident_list_to_json
-    from scenarios.verdict.verdicts import last_runs
-
     catalog = scan_specs()
     listed = list_entries(catalog)
     runs_path = ensure_runs_dir(runs)

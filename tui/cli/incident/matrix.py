@@ -29,13 +29,24 @@ from tui.cli.incident.options import (
 from tui.cli.incident.run_in_series import run_autoscaled, run_one
 from tui.cli.user_paths import effects_home
 from tui.widgets.drawing.spans import join_names
+lazy from scenarios.catalog import load_incident
+lazy from scenarios.drill import effects as e
+lazy from scenarios.drill.effects import SHIPPED_FILE, save
+lazy from scenarios.drill.engine.batch_result import SERVED_MIN
+lazy from scenarios.drill.engine.releases import are_compatible
+lazy from scenarios.record_writer import write_atomically
+lazy from scenarios.records.outcome import variant_name
+lazy from scenarios.run.external_servers import why_unusable
+lazy from scenarios.run.runner import RunOptions, choose_seed
+lazy from scenarios.spec.settings import resolve_settings
+lazy from scenarios.verdict.drill_warnings import served_warning
+lazy from scenarios.verdict.matrix import build_run_result, build_table, format_matrix, name_of_run, skip_reason_by_run
 
 if TYPE_CHECKING:
     from scenarios.drill.effects import Effects
     from scenarios.records.outcome import Outcome
     from scenarios.spec.model import IncidentSpec
     from scenarios.verdict.matrix import RunResult
-    from scenarios.watch.request import RunOptions
 
 
 @click.command("matrix", epilog=SLUG_HELP)
@@ -54,15 +65,6 @@ def command(
     This command runs the broken variant, then one run per setting change, then the fixed variant, all with the same
     seed. For some incidents, it also runs every combination of values for two related settings.
     """
-    from scenarios.catalog import load_incident
-    from scenarios.drill.engine.batch_result import SERVED_MIN
-    from scenarios.records.outcome import variant_name
-    from scenarios.run.external_servers import why_unusable
-    from scenarios.run.runner import RunOptions, choose_seed
-    from scenarios.spec.settings import resolve_settings
-    from scenarios.verdict.drill_warnings import served_warning
-    from scenarios.verdict.matrix import build_run_result, build_table, format_matrix, name_of_run, skip_reason_by_run
-
     incident = load_incident(slug)
     runs_path = ensure_runs_dir(runs)
     spec = incident.spec
@@ -118,10 +120,6 @@ def _measure_mitigations(
     spec: IncidentSpec, rows: Sequence[RunResult], options: RunOptions, run_incident: Callable[..., Outcome]
 ) -> Effects:
     """Collect the effect of each mitigation from the finished runs in `rows`, and search for the minimal fix."""
-    from scenarios.drill import effects as e
-    from scenarios.drill.engine.releases import are_compatible
-    from scenarios.verdict.matrix import name_of_run, skip_reason_by_run
-
     changes = {name_of_run(settings): settings for settings in skip_reason_by_run(spec)}
     measured = {row.run_name: e.measure_run(spec, changes[row.run_name], row.outcome) for row in rows[1:-1]}
 
@@ -169,9 +167,6 @@ def _save_effects(effects: Effects, pack: Path | None) -> Path | None:
     `pack` is the directory of an incident that is not built in. The file goes there if that directory is writable, and
     otherwise in the user's state directory.
     """
-    from scenarios.drill.effects import SHIPPED_FILE, save
-    from scenarios.record_writer import write_atomically
-
     if pack is not None and os.access(pack, os.W_OK):
         write_atomically(pack / SHIPPED_FILE, msgspec.json.format(msgspec.json.encode(effects), indent=1) + b"\n")
         return pack / SHIPPED_FILE

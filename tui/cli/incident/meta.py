@@ -23,6 +23,12 @@ from tui.cli.incident.options import (
 )
 from tui.cli.incident.run_in_series import run_autoscaled, run_one
 from tui.cli.wrapping import wrap_report
+lazy from scenarios.catalog import load_incident
+lazy from scenarios.run.external_servers import why_unusable
+lazy from scenarios.run.runner import RunOptions, choose_seed
+lazy from scenarios.spec.settings import resolve_settings
+lazy from scenarios.verdict.expectations import check_case
+lazy from scenarios.verdict.run_summary import format_cases
 
 if TYPE_CHECKING:
     from scenarios.verdict.expectations import CaseResult
@@ -39,13 +45,6 @@ def command(
     Each test runs the incident with different settings, and checks that the verdict is consistent with the root
     cause.
     """
-    from scenarios.catalog import load_incident
-    from scenarios.run.external_servers import why_unusable
-    from scenarios.run.runner import RunOptions, choose_seed
-    from scenarios.spec.settings import resolve_settings
-    from scenarios.verdict.expectations import check_case
-    from scenarios.verdict.run_summary import format_cases
-
     incident = load_incident(slug)
     if not incident.workload_module.METAMORPHIC:
         raise UsageError(f"{slug} has no metamorphic tests: define METAMORPHIC in its workload.py")

@@ -10,6 +10,11 @@ from cluster.core.errors import UsageError
 from cluster.runtime.manual import locate_page
 from tui.cli.exits import GOOD
 from tui.cli.incident.options import JSON_OPTION, print_result
+lazy from cluster.processes.rundir import absolute_path, require_utf8
+lazy from cluster.text.plaintext import mask_controls
+lazy from scenarios.catalog import reserved_slug_error
+lazy from scenarios.packs.scaffold import FILES, create_incident
+lazy from scenarios.spec.parts import suggest_slug
 
 
 @click.command("new", epilog=f"\b\nTutorial: {locate_page('docs/tutorials/new-incident.md')}")
@@ -20,12 +25,6 @@ def command(directory: str, as_json: bool) -> int:
 
     The incident is named after the directory. Existing files are never overwritten.
     """
-    from cluster.processes.rundir import absolute_path, require_utf8
-    from cluster.text.plaintext import mask_controls
-    from scenarios.catalog import reserved_slug_error
-    from scenarios.packs.scaffold import FILES, create_incident
-    from scenarios.spec.parts import suggest_slug
-
     if not directory:
         raise UsageError("DIR is an empty string: name the directory to create, such as my-incident")
     path = Path(os.path.expanduser(directory))

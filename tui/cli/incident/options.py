@@ -24,6 +24,11 @@ from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import runs_home
 from tui.option_types import DecimalNumber
+lazy from cluster.processes.rundir import absolute_path
+lazy from scenarios.catalog import resolve_incident
+lazy from scenarios.records.outcome import variant_name
+lazy from scenarios.run.backend_overrides import parse_backend_overrides
+lazy from scenarios.run.external_servers import probe_external_servers
 
 if TYPE_CHECKING:
     from scenarios.records.outcome import Outcome
@@ -37,8 +42,6 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     """Resolve an incident's number, path or name, such as `split brain scheduler`, to its slug."""
     if not words or ctx.resilient_parsing:
         return ""
-    from scenarios.catalog import resolve_incident
-
     return resolve_incident(" ".join(words))
 
 
@@ -98,8 +101,6 @@ def run_options[F: Callable[..., Any]](command: F) -> F:
 
 def ensure_runs_dir(requested: str) -> Path:
     """Create and return the directory for run records: `requested`, or the default in the user's state directory."""
-    from cluster.processes.rundir import absolute_path
-
     path = absolute_path(requested) if requested else runs_home()
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     return path
@@ -107,8 +108,6 @@ def ensure_runs_dir(requested: str) -> Path:
 
 def parse_backends(option_values: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
-    from scenarios.run.backend_overrides import parse_backend_overrides
-
     urls_by_name: dict[str, tuple[str, ...]] = {}
     for text in option_values:
         name, equals, urls = text.strip().strip("\"'").partition("=")
@@ -128,8 +127,6 @@ def probe_backends(
         settings_per_run: The incident's settings in each planned run. They determine which servers are needed.
         scale: The requested time scale, or None to choose one that suits this machine's load.
     """
-    from scenarios.run.external_servers import probe_external_servers
-
     checked = parse_backends(option_values, spec)
     if scale is None:
         scale = float(measure_scale(spec.scenario.core_share))
@@ -151,8 +148,6 @@ def print_result(document: Any, format_text: Callable[[], str], *, as_json: bool
 
 def report_unexpected_exits(outcomes: Iterable[Outcome]) -> None:
     """Report unexpected process exits on standard error, in case the JSON consumer reads only the verdict."""
-    from scenarios.records.outcome import variant_name
-
     for outcome in outcomes:
         for exit in outcome.unexpected_exits:
             print_progress(f"{outcome.slug}: {variant_name(outcome.variant)}: {exit.description}")

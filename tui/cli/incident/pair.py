@@ -21,6 +21,20 @@ from tui.cli.incident.options import (
 )
 from tui.cli.incident.run_in_series import run_one, run_with_repeats
 from tui.cli.wrapping import output_width, wrap_report
+lazy from scenarios.catalog import load_incident
+lazy from scenarios.drill.effects import load_minimal_fix
+lazy from scenarios.drill.engine.batch_result import SERVED_MIN
+lazy from scenarios.records.outcome import variant_name
+lazy from scenarios.run.runner import RunOptions, choose_seed
+lazy from scenarios.verdict.drill_warnings import served_warning, unmatched_source_warnings
+lazy from scenarios.verdict.expectations import compare_pair
+lazy from scenarios.verdict.run_summary import format_pair
+lazy from scenarios.watch.description import load_updates
+lazy from scenarios.watch.differences import compare_runs
+lazy from scenarios.watch.picture.warnings import list_picture_warnings
+lazy from scenarios.watch.reducer import apply_updates
+lazy from scenarios.watch.run_view import RunView
+lazy from tui.modes.incidents.panes.differences import render_plain_text
 
 if TYPE_CHECKING:
     from scenarios.records.outcome import Outcome
@@ -40,13 +54,6 @@ def command(
 
     The exit code is 0 if the broken run fails and the fixed run passes.
     """
-    from scenarios.catalog import load_incident
-    from scenarios.records.outcome import variant_name
-    from scenarios.run.runner import RunOptions, choose_seed
-    from scenarios.verdict.expectations import compare_pair
-    from scenarios.verdict.run_summary import format_pair
-    from tui.modes.incidents.panes.differences import render_plain_text
-
     incident = load_incident(slug)
     runs_path = ensure_runs_dir(runs)
     run_incident = run_with_repeats if scale is None else run_one
@@ -92,9 +99,6 @@ def command(
 
 def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> None:
     """Warn if the spec's `[drill]` table, which configures the on-call drill, does not fit what the runs recorded."""
-    from scenarios.drill.engine.batch_result import SERVED_MIN
-    from scenarios.verdict.drill_warnings import served_warning, unmatched_source_warnings
-
     if "ERROR" in (broken.verdict, fixed.verdict):
         return
     try:
@@ -113,13 +117,6 @@ def _compare_records(spec: IncidentSpec, outcomes: list[Outcome], *, is_pack: bo
 
     For a pack, also warn if its picture does not fit these records.
     """
-    from scenarios.drill.effects import load_minimal_fix
-    from scenarios.watch.description import load_updates
-    from scenarios.watch.differences import compare_runs
-    from scenarios.watch.picture.warnings import list_picture_warnings
-    from scenarios.watch.reducer import apply_updates
-    from scenarios.watch.run_view import RunView
-
     if any(outcome.verdict == "ERROR" for outcome in outcomes):
         return None
     try:

@@ -18,6 +18,14 @@ from tui.cli.incident.options import (
 )
 from tui.cli.incident.run_in_series import run_one, run_with_repeats
 from tui.cli.wrapping import wrap_report
+lazy from scenarios.catalog import load_incident
+lazy from scenarios.records.outcome import outcome_without_run, variant_name
+lazy from scenarios.run.runner import RunOptions
+lazy from scenarios.spec.backends import needed_backends
+lazy from scenarios.spec.settings import resolve_settings
+lazy from scenarios.verdict.run_summary import format_run
+lazy from tui.cli.incident.run_lines import run_with_announcements
+lazy from tui.cli.incident.watch import watch_run
 
 
 @click.command("run", epilog=SLUG_HELP)
@@ -63,13 +71,6 @@ def command(
 
     Exit codes: 0 PASS, 1 FAIL, 2 usage error, 3 VACUOUS (the run proved nothing), 4 ERROR.
     """
-    from scenarios.catalog import load_incident
-    from scenarios.records.outcome import outcome_without_run, variant_name
-    from scenarios.run.runner import RunOptions
-    from scenarios.spec.backends import needed_backends
-    from scenarios.spec.settings import resolve_settings
-    from scenarios.verdict.run_summary import format_run
-
     _check_output_options(watch=watch, lines=lines, as_json=as_json, without=without)
     incident = load_incident(slug)
     if exact:
@@ -103,12 +104,8 @@ def command(
     for unused in options.backends.keys() - needed_backends(incident.spec.backends, resolved_settings).keys():
         print_progress(f"{slug}: ignoring --backend {unused}: the selected settings do not use this backend")
     if watch:
-        from tui.cli.incident.watch import watch_run
-
         return watch_run(slug, options, ensure_runs_dir(runs), theme=theme, ascii_only=ascii_only)
     if lines:
-        from tui.cli.incident.run_lines import run_with_announcements
-
         return run_with_announcements(slug, options, ensure_runs_dir(runs), may_repeat=may_repeat)
     if not as_json:
         print_progress(f"{slug}: {variant_name(variant)} …")

@@ -15,10 +15,15 @@ from msgspec.structs import replace
 from cluster.core.errors import EnvironmentFailed
 from scenarios.run.time_scale import measure_scale, retry_scale, scale_notice
 from tui.cli.incident.options import print_progress
+lazy from scenarios.records import Records
+lazy from scenarios.records.outcome import RepeatedRun, outcome_without_run
+lazy from scenarios.run.runner import run
+lazy from scenarios.spec.settings import resolve_settings
+lazy from scenarios.verdict.stalls import has_wrong_data
 
 if TYPE_CHECKING:
     from scenarios.catalog import Incident
-    from scenarios.records.outcome import Outcome, RepeatedRun
+    from scenarios.records.outcome import Outcome
     from scenarios.watch.request import RunOptions
 
 _REPEATS_MAX = 2
@@ -33,8 +38,6 @@ class Repeats:
 
     def prepare_next(self, outcome: Outcome) -> bool:
         """Raise the scale and announce a repeat of `outcome`'s run. Return False if a limit forbids the repeat."""
-        from scenarios.records.outcome import RepeatedRun
-
         scale = retry_scale(self.options.scale)
         if len(self.earlier_runs) == _REPEATS_MAX or scale <= self.options.scale:
             return False
@@ -49,10 +52,6 @@ def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, is_first
 
     A run that cannot start gets an ERROR outcome. With `is_first`, `EnvironmentFailed` is raised instead.
     """
-    from scenarios.records.outcome import outcome_without_run
-    from scenarios.run.runner import run
-    from scenarios.spec.settings import resolve_settings
-
     try:
         return run(incident, options, runs_dir)
     except EnvironmentFailed as error:
@@ -85,9 +84,6 @@ def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, i
 
     First increase the scale to what the load requires. Also repeat, once, a VACUOUS run whose workload did not finish.
     """
-    from scenarios.records import Records
-    from scenarios.verdict.stalls import has_wrong_data
-
     required_scale = float(measure_scale(incident.spec.scenario.core_share))
     if required_scale > options.scale:
         print_progress(f"{incident.spec.slug}: {scale_notice(required_scale)}")

@@ -5,6 +5,13 @@ import click
 from cluster.core.errors import UsageError
 from tui.cli.incident.options import JSON_OPTION, SLUG_ARGUMENT, SLUG_HELP, print_result
 from tui.cli.wrapping import wrap_report
+lazy from scenarios.catalog import find_entry
+lazy from scenarios.verdict.incident_description import (
+    format_spec,
+    format_unimplemented_incident,
+    spec_to_json,
+    unimplemented_incident_to_json,
+)
 
 
 @click.command("show", epilog=SLUG_HELP)
@@ -12,14 +19,6 @@ from tui.cli.wrapping import wrap_report
 @JSON_OPTION
 def command(slug: str, as_json: bool) -> int:
     """Describe an incident: its original report, settings, faults and symptoms."""
-    from scenarios.catalog import find_entry
-    from scenarios.verdict.incident_description import (
-        format_spec,
-        format_unimplemented_incident,
-        spec_to_json,
-        unimplemented_incident_to_json,
-    )
-
     found = find_entry(slug)
     if found.error:
         raise UsageError(found.error)

@@ -26,6 +26,7 @@ from tui.cli.incident.talk_rehearsal import rehearse_talk
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.share_options import mirror_modes, reject_share, share_options
 from tui.state import UiState
+lazy from tui.cli.incident.talk_export import export_talk
 
 if TYPE_CHECKING:
     from tui.web.settings import ShareSettings
@@ -82,8 +83,6 @@ def run_talk(
         raise UsageError(f"--at {part} is out of range: the talk ends with part {len(talk.part_starts)}")
     ui = UiState(screen="talk", ascii=ascii_only, has_lab=not recorded)
     if export is not None:
-        from tui.cli.incident.talk_export import export_talk
-
         return export_talk(talk, runs_dir, export, ui, theme, rehearse=rehearse)
     if list_only or rehearse:
         return list_talk(talk, runs_dir) if list_only else rehearse_talk(talk, runs_dir)
@@ -107,11 +106,12 @@ async def present_talk(
     talk: Talk, runs_dir: Path, first_part: int, ui: UiState, theme: str, share: ShareSettings | None
 ) -> int:
     """Show the talk until the speaker quits. Unless `ui.has_lab`, only the recording is used."""
-    from tui.app import DashboardOptions
-    from tui.cli.dashboard import build_app, print_notice, require_terminal, run_app
-    from tui.modes.incidents.mode import IncidentsMode
-    from tui.modes.talk.controller import Presentation
-    from tui.modes.talk.mode import TalkMode
+    # Before the lab starts, so that its events do not wait for the imports.
+    from tui.app import DashboardOptions  # noqa: PLC0415
+    from tui.cli.dashboard import build_app, print_notice, require_terminal, run_app  # noqa: PLC0415
+    from tui.modes.incidents.mode import IncidentsMode  # noqa: PLC0415
+    from tui.modes.talk.controller import Presentation  # noqa: PLC0415
+    from tui.modes.talk.mode import TalkMode  # noqa: PLC0415
 
     recorded = find_fallback(talk, runs_dir)
     if talk.simulated and not ui.has_lab:

@@ -3,6 +3,8 @@
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING
+lazy import asyncio
+lazy import tempfile
 
 import click
 
@@ -11,6 +13,13 @@ from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, UNKNOWN, USAGE
 from tui.cli.incident.options import JSON_OPTION, complete_incident, print_progress, print_result
 from tui.cli.wrapping import wrap_report
+lazy from cluster.text.plaintext import mask_controls
+lazy from scenarios.catalog import incident_file, resolve_incident
+lazy from scenarios.drill.servers.loading.definition import has_causes_file, load_server_drill
+lazy from scenarios.drill.servers.proof import is_pageless, prove_cause
+lazy from scenarios.packs.discovery import SPEC_FILE, find_incidents, incident_directory, looks_like_path
+lazy from scenarios.validation import validate_incidents
+lazy from tui.cli.drill.server_choice import prepare_servers
 
 if TYPE_CHECKING:
     from scenarios.validation import Validation
@@ -38,9 +47,6 @@ def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, param:
     Exit codes: 0 valid, 2 invalid, 3 no result because the host was overloaded, 4 a program is missing, or the
     requested cause cannot run here.
     """
-    from scenarios.packs.discovery import SPEC_FILE
-    from scenarios.validation import validate_incidents
-
     is_server_file = path.endswith(".toml") and os.path.basename(path) != SPEC_FILE
     if is_server_file or os.path.isfile(f"{path.removesuffix('.toml')}.causes.toml"):
         return _prove_causes(path, cause, seed or 0, param, wrong_repairs=wrong_repairs, as_json=as_json)
@@ -60,13 +66,6 @@ def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, param:
 def _prove_causes(
     path: str, cause: str, seed: int, params: tuple[str, ...], *, wrong_repairs: bool, as_json: bool
 ) -> int:
-    import asyncio
-
-    from cluster.text.plaintext import mask_controls
-    from scenarios.drill.servers.loading.definition import has_causes_file, load_server_drill
-    from scenarios.drill.servers.proof import is_pageless, prove_cause
-    from tui.cli.drill.server_choice import prepare_servers
-
     causes = []
     verdicts: list[bool | None] = []
     lines = []
@@ -102,8 +101,6 @@ def _prove_causes(
 
 
 def _save_logs(logs: dict[str, str]) -> str:
-    import tempfile
-
     folder = tempfile.mkdtemp(prefix="faultline-logs-")
     for name, text in logs.items():
         Path(folder, name).write_text(text, encoding="utf-8")
@@ -111,17 +108,12 @@ def _save_logs(logs: dict[str, str]) -> str:
 
 
 def _find_directories(text: str) -> list[Path]:
-    from scenarios.catalog import incident_file, resolve_incident
-    from scenarios.packs.discovery import SPEC_FILE, find_incidents, incident_directory, looks_like_path
-
     if not looks_like_path(text):
         return [incident_file(resolve_incident(text), SPEC_FILE).parent.resolve()]
     return find_incidents(Path(os.path.expanduser(text))) or [incident_directory(text)]
 
 
 def _format_result(result: Validation) -> str:
-    from cluster.text.plaintext import mask_controls
-
     count = len(result.errors)
     if count:
         summary = f"✗ {result.path}: {format_count(count, 'error')}"

@@ -6,6 +6,10 @@ import click
 
 from tui.cli.incident.options import JSON_OPTION, exit_code, print_result
 from tui.cli.wrapping import wrap_report
+lazy from cluster.processes.rundir import absolute_path
+lazy from scenarios.catalog import resolve_incident
+lazy from scenarios.verdict.run_summary import format_run
+lazy from scenarios.verdict.verdicts import verify
 
 
 @click.command("verify")
@@ -24,11 +28,6 @@ def command(run_dir: Path, incident: str, as_json: bool) -> int:
     RUN_DIR is the directory in which `faultline run` saved the run's records. The verdict is ERROR if a record was
     changed, removed or reordered.
     """
-    from cluster.processes.rundir import absolute_path
-    from scenarios.catalog import resolve_incident
-    from scenarios.verdict.run_summary import format_run
-    from scenarios.verdict.verdicts import verify
-
     outcome = verify(absolute_path(run_dir), resolve_incident(incident) if incident else "")
     print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)
     return exit_code(outcome.verdict)

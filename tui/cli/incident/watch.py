@@ -13,6 +13,12 @@ from tui.cli.exits import GOOD, INTERRUPTED
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.state import IncidentState
 from tui.state import UiState
+lazy from scenarios.records import Records, RecordsDamaged
+lazy from tui.app import DashboardOptions
+lazy from tui.cli.dashboard import build_app, require_terminal, run_app
+lazy from tui.cli.incident.watch_summary import summarize_session
+lazy from tui.cli.share_options import mirror_modes
+lazy from tui.modes.incidents.runs import RunDefaults
 
 if TYPE_CHECKING:
     from tui.app import FaultlineApp
@@ -25,8 +31,6 @@ def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, asc
     The user can start more runs from the dashboard. The exit code summarizes the latest runs of the incident's broken
     and fixed variants. It is 0 if no run was started.
     """
-    from tui.cli.dashboard import require_terminal
-
     require_terminal()
     ui = UiState(screen="run", ascii=ascii_only, has_lab=False)
     ui = ui.with_mode_state(IncidentState(slug=slug, variant=options.variant))
@@ -35,9 +39,6 @@ def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, asc
 
 def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool, share: ShareSettings | None = None) -> int:
     """Open a finished run from its records. Raise `UsageError`, before the UI starts, if it is not a run directory."""
-    from scenarios.records import Records, RecordsDamaged
-    from tui.cli.dashboard import require_terminal
-
     try:
         slug = Records(run_dir).params().slug
     except RecordsDamaged as broken:
@@ -58,10 +59,6 @@ def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool, share: Sha
 async def _run_dashboard(
     ui: UiState, theme: str, runs_dir: Path, on_start: Callable[[FaultlineApp], None], share: ShareSettings | None
 ) -> int:
-    from tui.app import DashboardOptions
-    from tui.cli.dashboard import build_app, run_app
-    from tui.cli.share_options import mirror_modes
-
     session = IdleSession()
     async with mirror_modes(share) as modes:
         app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir), *modes], on_start))
@@ -69,10 +66,6 @@ async def _run_dashboard(
 
 
 async def _watch(slug: str, options: RunOptions, runs_dir: Path, theme: str, ui: UiState) -> int:
-    from tui.app import DashboardOptions
-    from tui.cli.dashboard import build_app, run_app
-    from tui.cli.incident.watch_summary import summarize_session
-    from tui.modes.incidents.runs import RunDefaults
 
     def begin(app: FaultlineApp) -> None:
         app.context.controller_for_class(IncidentsMode).start_initial_run(

@@ -10,6 +10,13 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.columns import align_columns
 from tui.cli.completers import THEME_OPTION
 from tui.cli.exits import GOOD
+lazy from cluster.lab.session.live import LiveSession
+lazy from cluster.processes.rundir import base_dir, find_running_lab, list_running, other_bases
+lazy from tui.cli.dashboard import is_dumb_terminal, print_notice, require_terminal
+lazy from tui.cli.lab.dashboard import attach_and_show_lab
+lazy from tui.cli.lab.lines import attach_line_client
+lazy from tui.cli.lab.one_shot import run_commands
+lazy from tui.cli.lab.summary import format_lab_status
 
 
 @click.command("attach")
@@ -50,10 +57,6 @@ def command(
     You can omit RUN if only one lab is running. If several are running, they are listed instead, and RUN is a name or a
     number from that list.
     """
-    from cluster.processes.rundir import base_dir, find_running_lab, list_running, other_bases
-    from tui.cli.dashboard import is_dumb_terminal, require_terminal
-    from tui.cli.lab.dashboard import attach_and_show_lab
-
     if as_json and not commands:
         raise UsageError("--json needs --do COMMAND")
     if commands and (observe or stop or lines or theme or ascii_only):
@@ -76,12 +79,8 @@ def command(
     if stop:
         return asyncio.run(_stop_lab(run_dir))
     if commands:
-        from tui.cli.lab.one_shot import run_commands
-
         return asyncio.run(run_commands(run_dir, commands, as_json=as_json))
     if lines or is_dumb_terminal():
-        from tui.cli.lab.lines import attach_line_client
-
         return attach_line_client(str(run_dir), observe=observe)
     require_terminal()
     return attach_and_show_lab(str(run_dir), observe=observe, theme=theme, ascii_only=ascii_only)
@@ -89,9 +88,6 @@ def command(
 
 async def _stop_lab(run_dir: Path) -> int:
     """Stop a running lab, even if other clients are attached. Return the exit code."""
-    from cluster.lab.session.live import LiveSession
-    from tui.cli.dashboard import print_notice
-
     session = await LiveSession.attach(str(run_dir))
     await session.close(end=True)
     print_notice(f"lab {session.run_dir.name} stopped")
@@ -113,9 +109,6 @@ async def _fetch_statuses(labs: Sequence[Path]) -> list[str]:
 
 async def _fetch_status(lab: Path) -> str:
     """Attach briefly as an observer and return the lab's one-line status."""
-    from cluster.lab.session.live import LiveSession
-    from tui.cli.lab.summary import format_lab_status
-
     try:
         session = await LiveSession.attach(lab, observer=True)
     except EnvironmentFailed:

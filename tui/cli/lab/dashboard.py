@@ -35,6 +35,16 @@ from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.lab.state import LabState
 from tui.modes.registry import load_modes
 from tui.state import UiState
+lazy from cluster.reports.user_node_report import derive_user_node_verdict
+lazy from cluster.text.output_files import write_atomically
+lazy from tui.app import DashboardOptions
+lazy from tui.cli.lab.summary import format_exit_summary
+lazy from tui.cli.own.final_checks import format_verdict, needs_final_checks, run_final_checks
+lazy from tui.cli.script_report import format_rows, script_rows
+lazy from tui.modes.debugger.mode import DebuggerMode
+lazy from tui.modes.own.mode import UserNodeTimelineMode
+lazy from tui.shell.config import load_config
+lazy from tui.shell.store import Store
 
 if TYPE_CHECKING:
     from tui.app import FaultlineApp
@@ -141,8 +151,6 @@ async def _show_session(
         is_traced: Whether the nodes report their messages from the start (`--messages`), for the timeline tab.
         modes: Modes to add to the built-in ones, such as browser sharing.
     """
-    from tui.app import DashboardOptions
-
     script = script or ScriptTracker()
     if initial_view.has_user_nodes:
         return await _show_user_supplied_lab(session, initial_view, ui, theme, script, modes)
@@ -152,9 +160,6 @@ async def _show_session(
     signalled = await run_app(app, session, script, splash)
     code = GOOD
     if ui.mode != "REPLAY":
-        from tui.cli.lab.summary import format_exit_summary  # imported late to keep startup fast
-        from tui.cli.script_report import format_rows, script_rows
-
         rows = script_rows(script.results.snapshot())
         warnings = Skips.from_view(app.store.view).list_warnings() + list_file_warnings(app.store.view)
         rows += [("warning", warning.text) for warning in warnings]
@@ -180,13 +185,6 @@ async def _show_user_supplied_lab(
     modes: Sequence[Mode[Any]],
 ) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
-    from cluster.reports.user_node_report import derive_user_node_verdict
-    from cluster.text.output_files import write_atomically
-    from tui.app import DashboardOptions
-    from tui.cli.own.final_checks import format_verdict, needs_final_checks, run_final_checks
-    from tui.modes.own.mode import UserNodeTimelineMode
-    from tui.shell.store import Store
-
     timeline = UserNodeTimelineMode(save_export=lambda name, data: write_atomically(Path(name), data))
     app = build_app(session, initial_view, ui, theme, DashboardOptions([timeline, *modes]))
     store = app.store
@@ -218,15 +216,11 @@ async def _show_user_supplied_lab(
 
 def _collect_trace(app: FaultlineApp) -> None:
     """Start collecting the nodes' messages now, so that the timeline tab is not empty when the user opens it."""
-    from tui.modes.debugger.mode import DebuggerMode
-
     app.context.controller_for_class(DebuggerMode).collect_trace()
 
 
 def _uses_ascii(ui: UiState) -> bool:
     """Resolve the ASCII setting as `build_app` does, without loading themes."""
-    from tui.shell.config import load_config
-
     config = load_config({"glyphs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("glyphs",))
     return config.of("glyphs") == "ascii"
 

@@ -14,6 +14,10 @@ from cluster.telemetry.events import Event, LabOpened
 from cluster.text.escaping import escape_controls
 from tui.cli.lab.replay import open_recording
 from tui.cli.script_report import print_warnings
+lazy from cluster.lab.session.recorded_reenactment import read_used_events
+lazy from cluster.sim.reenactment.script import format_script
+lazy from cluster.telemetry.history.history_json import to_json_record
+lazy from cluster.telemetry.reducers.heartbeat_reports import decode_report
 
 
 @click.command("export")
@@ -38,8 +42,6 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
 
     FILE is a recording, which --record writes, or a repro file saved by `sim`. The result goes to standard output.
     """
-    from cluster.telemetry.history.history_json import to_json_record
-
     if kind == "stdin":
         return _export_stdin(file, node.strip().lower(), start or 1)
     if node or start:
@@ -62,9 +64,6 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
 
 
 def _export_script(file: str) -> int:
-    from cluster.lab.session.recorded_reenactment import read_used_events
-    from cluster.sim.reenactment.script import format_script
-
     with closing(open_recording(file)) as recording:
         try:
             script = format_script(read_used_events(recording), _name_output_file())
@@ -149,8 +148,6 @@ def _to_json_value(value: object) -> object:
     if isinstance(value, dict):
         return {str(key): item for key, item in value.items()}
     if isinstance(value, bytes):  # only `NodeState.heartbeats`
-        from cluster.telemetry.reducers.heartbeat_reports import decode_report
-
         report = decode_report(value)
         if report is None:
             return None

@@ -15,7 +15,6 @@ import asyncio
 import json
 import signal
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
@@ -31,9 +30,10 @@ from tui.cli.exits import GOOD, print_error
 from tui.cli.lab.summary import describe_unexpected_exit, format_report, format_spoken_report
 from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, run_script
-
-if TYPE_CHECKING:
-    from tui.cli.lab.announcer import Announcer
+lazy from tui.cli.lab.announcer import (
+    Announcer,  # only --lines needs the panes
+    describe_command_results,  # loaded with the announcer
+)
 
 LAB_STOP_TIMEOUT_S = 10.0
 # How long to wait, at the end of the run, for script commands that are still in progress. The last command may have
@@ -88,8 +88,6 @@ async def _run_lab(
     """Run the lab to its end. Return the run and whether a signal interrupted it, even during the final checks."""
     announcer = None
     if lines:
-        from tui.cli.lab.announcer import Announcer  # only --lines needs the panes
-
         announcer = Announcer()
     interrupt = asyncio.Event()
     stop_on_signals(interrupt)
@@ -131,8 +129,6 @@ class _HeadlessRun(LabDriver):
 
     def handle_batch(self, batch: tuple[Event, ...]) -> None:
         if self._announcer is not None:
-            from tui.cli.lab.announcer import describe_command_results  # loaded with the announcer
-
             for line in (
                 *describe_command_results(batch, self.session.name),
                 *self._announcer.poll(self.reporter.view, now_us()),

@@ -25,6 +25,17 @@ from tui.cli.lab.damaged_log import describe_log_damage
 from tui.cli.metrics_option import METRICS_OPTION
 from tui.cli.share_options import reject_share, share_options
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option
+lazy from cluster.commands.settings import bug_settings
+lazy from cluster.lab.node.log_repair import repair_log
+lazy from cluster.lab.node.segments import has_log
+lazy from cluster.lab.session.journal import check_recording_path
+lazy from cluster.lab.supervisor.data_dir import apply_stored_membership
+lazy from cluster.lab.supervisor.profiles import PROFILES, check_spec, nodes_of
+lazy from cluster.scripts.schedule import default_run_length_us, first_result_due_us
+lazy from tui.cli.dashboard import is_dumb_terminal  # a headless run starts faster without the dashboard
+lazy from tui.cli.lab.dashboard import start_and_show_lab
+lazy from tui.cli.lab.headless import run_headless
+lazy from tui.cli.lab.lines import run_line_client
 
 if TYPE_CHECKING:
     from tui.web.settings import ShareSettings
@@ -195,8 +206,6 @@ def command(
     print a report instead.
     """
     if not headless and not lines:
-        from tui.cli.dashboard import is_dumb_terminal  # a headless run starts faster without the dashboard
-
         lines = is_dumb_terminal()
     is_script_optional = not script
     if lines and not sys.stdin.isatty():  # piped input is a script
@@ -209,11 +218,6 @@ def command(
         raise UsageError("--damaged requires --data")
     if messages and not record and (headless or lines):
         raise UsageError("--messages requires --record when used with --headless or --lines")
-    from cluster.commands.settings import bug_settings
-    from cluster.lab.session.journal import check_recording_path
-    from cluster.lab.supervisor.data_dir import apply_stored_membership
-    from cluster.lab.supervisor.profiles import PROFILES, check_spec, nodes_of
-
     spec = LabSpec(
         nodes=nodes or 0,
         voters=voters or 0,
@@ -234,15 +238,9 @@ def command(
     steps = _load_script(script, nodes_of(spec), optional=is_script_optional)
     _check_data_dir(data, nodes_of(spec), damaged=damaged)
     if headless:
-        from tui.cli.lab.headless import run_headless
-
         return run_headless(spec, steps, headless_duration_us(for_us, steps), as_json=as_json, lines=lines)
     if lines:
-        from tui.cli.lab.lines import run_line_client
-
         return run_line_client(spec, steps)
-    from tui.cli.lab.dashboard import start_and_show_lab
-
     spec = replace(spec, rolling_trace=messages is None and len(nodes_of(spec)) <= ROLLING_TRACE_NODES_MAX)
     return start_and_show_lab(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-", share=share)
 
@@ -265,8 +263,6 @@ def _check_data_dir(data: str, nodes: tuple[NodeId, ...], *, damaged: bool) -> N
 
 def _repair_damaged_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
     """Replace each damaged log with its readable part, and report what is lost."""
-    from cluster.lab.node.log_repair import repair_log
-
     for node in nodes:
         if (data / node).exists():
             found, kept = repair_log(data / node)
@@ -281,8 +277,6 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
 
     There is no warning if no node has a log: either the lab is new, or the checkers will report the data loss.
     """
-    from cluster.lab.node.segments import has_log
-
     emptied = [node for node in nodes if not has_log(data / node)]
     for node in emptied if len(emptied) < len(nodes) else ():
         print_error(f"{node} has no log in {data / node}: it starts empty, with no record of its earlier votes", GOOD)
@@ -290,8 +284,6 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
 
 def headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
     """Return the length of a headless run. Raise `UsageError` if `--for` is too short for the script `steps`."""
-    from cluster.scripts.schedule import default_run_length_us, first_result_due_us
-
     if for_us is None:
         return default_run_length_us(steps)
     last = max(steps, key=first_result_due_us, default=None)

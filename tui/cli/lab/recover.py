@@ -10,6 +10,9 @@ import msgspec
 from cluster.text.escaping import quote_path
 from tui.cli.lab.damaged_log import describe_log_damage
 from tui.cli.launcher_name import with_launcher_name
+lazy from cluster.lab.node.disaster_recovery import recover
+lazy from cluster.lab.supervisor.data_dir import write_membership
+lazy from cluster.telemetry.specs import LabSpec
 
 
 @click.command("recover")
@@ -41,10 +44,6 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     Every entry in the surviving node's log is treated as committed. Writes stored only on the lost nodes cannot be
     recovered.
     """
-    from cluster.lab.node.disaster_recovery import recover
-    from cluster.lab.supervisor.data_dir import write_membership
-    from cluster.telemetry.specs import LabSpec
-
     target = target or directory.with_name(directory.name + "-recovered")
     save_membership = partial(write_membership, target, LabSpec(nodes=nodes, voters=nodes))
     result = recover(directory, target, nodes, damaged=damaged, finish=save_membership)

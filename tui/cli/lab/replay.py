@@ -19,10 +19,28 @@ from tui.cli.completers import THEME_OPTION
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION
 from tui.cli.script_report import print_warnings
 from tui.cli.share_options import reject_share, share_options
+lazy from cluster.lab.session.playback import Playback
+lazy from cluster.lab.session.recording import Recording
+lazy from cluster.lab.session.recording_format import HEADER_PREFIX
+lazy from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
+lazy from cluster.telemetry.display.check_names import display_check
+lazy from cluster.telemetry.display.server_names import name_servers
+lazy from cluster.telemetry.events import CommandDone
+lazy from cluster.telemetry.fold import fold
+lazy from cluster.telemetry.view import EMPTY
+lazy from cluster.text.plaintext import mask_controls
+lazy from tui.cli.dashboard import is_dumb_terminal, require_terminal
+lazy from tui.cli.debug.repro_files import decode_any_repro, open_as_recording  # only a repro needs the simulator
+lazy from tui.cli.incident.options import print_result
+lazy from tui.cli.incident.watch import show_finished_run
+lazy from tui.cli.lab.announcer import Announcer, describe_command_results
+lazy from tui.cli.lab.dashboard import show_recording
+lazy from tui.cli.lab.lines import print_verdict
+lazy from tui.modes.lab.panes.plain_text import spell_out_symbols
+lazy from tui.state import StatusText, UiState
+lazy from tui.widgets.drawing.spans import duration, format_clock
 
 if TYPE_CHECKING:
-    from cluster.lab.session.playback import Playback
-    from cluster.lab.session.recording import Recording
     from cluster.telemetry.view import ClusterView
     from tui.web.settings import ShareSettings
 
@@ -57,13 +75,7 @@ def command(
         reject_share(share, "--chapters")
         return _list_chapters(file, as_json)
     if Path(file).is_dir():
-        from tui.cli.incident.watch import show_finished_run
-
         return show_finished_run(Path(file).absolute(), theme=theme, ascii_only=ascii_only, share=share)
-    from tui.cli.dashboard import is_dumb_terminal, require_terminal
-    from tui.cli.lab.dashboard import show_recording
-    from tui.state import StatusText, UiState
-
     if lines or is_dumb_terminal():
         reject_share(share, "--lines")
         return _print_as_text(file)
@@ -83,15 +95,6 @@ def command(
 
 def _print_as_text(file: str) -> int:
     """Print the recording in the plain-text format of `faultline live --lines`, with a time before each line."""
-    from cluster.telemetry.events import CommandDone
-    from cluster.telemetry.fold import fold
-    from cluster.telemetry.view import EMPTY
-    from cluster.text.plaintext import mask_controls
-    from tui.cli.lab.announcer import Announcer, describe_command_results
-    from tui.cli.lab.lines import print_verdict
-    from tui.modes.lab.panes.plain_text import spell_out_symbols
-    from tui.widgets.drawing.spans import duration
-
     playback = open_playback(file)
     warnings = playback.recording.list_warnings()
     print_warnings(warning for warning in warnings if warning.code == INCOMPLETE_FILE)
@@ -112,8 +115,6 @@ def _print_as_text(file: str) -> int:
 
 def _derive_recorded_verdict(view: ClusterView, *, is_complete: bool) -> tuple[int, str]:
     """Return the exit code that the recorded checks stand for, and the reason."""
-    from cluster.telemetry.display.check_names import display_check
-
     for state, code in (("violated", VIOLATION), ("unknown", UNKNOWN)):
         if names := [display_check(name) for name, check in view.checks.items() if check.state == state]:
             return code, ", ".join(names)
@@ -126,10 +127,6 @@ def _derive_recorded_verdict(view: ClusterView, *, is_complete: bool) -> tuple[i
 
 def _list_chapters(file: str, as_json: bool) -> int:
     """Print the chapters, numbered as on the dashboard's timeline."""
-    from cluster.telemetry.display.server_names import name_servers
-    from tui.cli.incident.options import print_result
-    from tui.widgets.drawing.spans import format_clock
-
     if Path(file).is_dir():
         raise UsageError(f"{file} is a directory: --chapters needs a recording")
     playback = open_playback(file)
@@ -155,21 +152,13 @@ def _list_chapters(file: str, as_json: bool) -> int:
 
 
 def open_playback(file: str) -> Playback:
-    from cluster.lab.session.playback import Playback
-
     return Playback(open_recording(file))
 
 
 def open_recording(file: str) -> Recording:
     """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
-    from cluster.lab.session.recording import Recording
-    from cluster.lab.session.recording_format import HEADER_PREFIX
-
     if starts_with(file, HEADER_PREFIX):
         return Recording(file)
-    from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
-    from tui.cli.debug.repro_files import decode_any_repro, open_as_recording  # only a repro needs the simulator
-
     data = read_input(file, REPRO_BYTES_MAX)
     return open_as_recording(decode_any_repro(data, file), file) if _looks_like_json_object(data) else Recording(file)
 

@@ -33,6 +33,8 @@ from tui.cli.script_report import (
     verdict_row,
     warning_rows,
 )
+lazy from tui.cli.own.report import format_own_exit_summary
+lazy from tui.modes.lab.panes.plain_text import spell_out_symbols  # only --lines needs the panes
 
 _TIME_ORIGIN_NOTE = "script times are relative to the first election; all others are relative to lab start"
 
@@ -42,8 +44,6 @@ def format_exit_summary(view: ClusterView) -> str:
     if view.lab is None:
         return "the lab did not start"
     if view.has_user_nodes:
-        from tui.cli.own.report import format_own_exit_summary
-
         return format_own_exit_summary(view)
     parts = [
         f"ran {format_minutes((view.now_us - view.lab.at_us) // SECOND)}",
@@ -90,8 +90,6 @@ def format_report(report: LabReport) -> str:
 
 def format_spoken_report(report: LabReport) -> str:
     """Format a headless report without columns or symbols: `acked: 90 acknowledged writes, none lost`."""
-    from tui.modes.lab.panes.plain_text import spell_out_symbols  # only --lines needs the panes
-
     rows = (
         mask_controls(f"{label.replace('#', '')}: {text}" if label else text) for label, text in _build_rows(report)
     )

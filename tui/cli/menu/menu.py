@@ -5,6 +5,11 @@ import asyncio
 import click
 
 from tui.cli.exits import GOOD, INTERRUPTED
+lazy from cluster.lab.session.idle import IdleSession
+lazy from cluster.telemetry.view import EMPTY
+lazy from tui.app import DashboardOptions
+lazy from tui.cli.dashboard import build_app, require_terminal, run_app
+lazy from tui.state import UiState
 
 
 @click.command("menu")
@@ -14,14 +19,8 @@ def command() -> int:
     Type to filter the list, and press enter to start an entry. Quitting the entry returns to the menu. In the
     dashboard, press O to open the menu.
     """
-    from cluster.lab.session.idle import IdleSession
-    from cluster.telemetry.view import EMPTY
-    from tui.cli.dashboard import build_app, require_terminal, run_app
-    from tui.state import UiState
 
     async def run() -> int:
-        from tui.app import DashboardOptions
-
         session = IdleSession()
         options = DashboardOptions(on_start=lambda app: app.open_menu(is_standalone=True))
         app = build_app(session, EMPTY, UiState(has_lab=False), "", options)

@@ -19,6 +19,11 @@ from cluster.user_systems.targets import kind_of
 from tui.cli.exits import GOOD, print_error
 from tui.cli.own import options as own_options
 from tui.cli.own.examples import find_shipped_server
+lazy from cluster.check.workloads.consistency import parse_consistency
+lazy from cluster.lab.session.journal import check_recording_path
+lazy from cluster.lab.supervisor.profiles import check_spec
+lazy from cluster.user_systems.router.invariant_files import load_invariants
+lazy from cluster.user_systems.server_spec import build_server_spec
 
 NODE_INIT_TIMEOUT_US: Micros = 10 * SECOND
 
@@ -39,9 +44,6 @@ MESSAGE_NODE_OPTIONS = {
 
 def build_lab_spec(options: dict[str, Any]) -> LabSpec:
     """Build the spec from click's parsed `options`. Raise `UsageError` if they are invalid or conflict."""
-    from cluster.lab.session.journal import check_recording_path
-    from cluster.lab.supervisor.profiles import check_spec
-
     if len(options["program"]) == 1 and not options["binary"] and (path := find_shipped_server(*options["program"])):
         options = options | {"program": (path,)}
     has_server_file = bool(options["program"]) and is_server_file(options["program"][0]) and not options["binary"]
@@ -53,8 +55,6 @@ def build_lab_spec(options: dict[str, Any]) -> LabSpec:
 
 
 def _build_server_spec(options: dict[str, Any]) -> LabSpec:
-    from cluster.user_systems.server_spec import build_server_spec
-
     path, *arguments = options["program"]
     if arguments and not any(map(is_address, options["program"])):
         raise UsageError(f"unexpected argument {arguments[0][:40]!r} after {path}; set `extra_args` in the server file")
@@ -85,8 +85,6 @@ def _build_server_spec(options: dict[str, Any]) -> LabSpec:
 def _add_invariants(own: UserNodeOptions, paths: tuple[str, ...]) -> UserNodeOptions:
     if not paths:
         return own
-    from cluster.user_systems.router.invariant_files import load_invariants
-
     load_invariants(paths)  # so that a mistake in a file is reported before any node starts
     return replace(own, invariant_files=tuple(map(os.path.abspath, dict.fromkeys(paths))))
 
@@ -133,8 +131,6 @@ def _build_message_node_spec(options: dict[str, Any]) -> LabSpec:
 
 def parse_shared_options(options: dict[str, Any], command: tuple[bytes, ...]) -> UserNodeOptions:
     """Parse the workload, network and fault options. `command` is the node program, or () for a server file."""
-    from cluster.check.workloads.consistency import parse_consistency
-
     interval_us = options["nemesis_interval"] or 0
     if interval_us and not 100 * MS <= interval_us <= 3_600 * SECOND:
         raise UsageError(f"--nemesis-interval must be from 100ms to 1h, not {interval_us / SECOND:g}s")

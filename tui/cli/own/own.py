@@ -29,6 +29,15 @@ from tui.cli.own.lab_spec import build_lab_spec
 from tui.cli.own.sim_command import format_sim_command
 from tui.cli.share_options import reject_share, share_options
 from tui.option_types import Duration, OperationsPerSecond
+lazy from cluster.user_systems.maelstrom.ordering import check_ordered_script
+lazy from cluster.user_systems.server_spec import dialect_of
+lazy from tui.cli.dashboard import print_notice
+lazy from tui.cli.lab.dashboard import start_and_show_lab
+lazy from tui.cli.lab.live import headless_duration_us
+lazy from tui.cli.menu.recordings import prepare_recording
+lazy from tui.cli.own.headless import OutputOptions, run_own_headless
+lazy from tui.cli.own.pages import load_story, save_run, with_kept_files
+lazy from tui.cli.report_style import ReportStyle
 
 HEADLESS_RUN_US: Micros = 20 * SECOND
 # The options that imply a headless run: parameter name -> flag.
@@ -268,8 +277,6 @@ def command(**options: Any) -> int:
     # Even a run that is shorter than the nemesis interval must have a fault.
     own = replace(spec.user_nodes, first_fault_max_us=(for_us if is_headless else options["for_us"] or 0) // 2)
     if is_headless:
-        from tui.cli.own.headless import OutputOptions, run_own_headless
-
         reject_share(options["share"], "--headless or its options")
         runs = options["test_count"] or 1
         if runs > 1 and (spec.record or spec.keep):
@@ -282,12 +289,6 @@ def command(**options: Any) -> int:
             options["details"],
         )
         return run_own_headless(replace(spec, user_nodes=own), steps, for_us, runs, output)
-
-    from tui.cli.dashboard import print_notice
-    from tui.cli.lab.dashboard import start_and_show_lab
-    from tui.cli.menu.recordings import prepare_recording
-    from tui.cli.own.pages import load_story, save_run, with_kept_files
-    from tui.cli.report_style import ReportStyle
 
     if HANDOVER.previous_entry:  # the menu runs `own SERVER`
         spec = replace(spec, record=prepare_recording(HANDOVER.previous_entry.split()[-1]))
@@ -335,9 +336,6 @@ def _has_terminal(script: str) -> bool:
 def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
     if not path:
         return []
-    from cluster.user_systems.maelstrom.ordering import check_ordered_script
-    from cluster.user_systems.server_spec import dialect_of
-
     name, text = read_script(path)
     lines = parse_script_lines(text, name, spec.node_names, dialect_of(spec))
     if spec.user_nodes is not None and spec.user_nodes.is_ordered:
@@ -346,6 +344,4 @@ def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
 
 
 def _headless_duration_us(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
-    from tui.cli.lab.live import headless_duration_us
-
     return headless_duration_us(for_us, steps) if for_us or steps else HEADLESS_RUN_US

@@ -30,6 +30,11 @@ from tui.cli.debug.sweep_progress import interrupt_on_termination
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.own.options import create_log_dir, remove_options
 from tui.cli.script_player import Steps
+lazy from cluster.failure_story.builder import build_failure_story
+lazy from cluster.failure_story.records import StoryRecords
+lazy from cluster.lab.session.recording import Recording
+lazy from tui.browser.run_page.page import Page
+lazy from tui.browser.run_page.timeline import Timeline
 
 _FLUSH_WAIT_S = 0.5  # a lab that is still running flushes its recording four times a second
 # An adapter's other arguments can be key files or data, which must stay off the page.
@@ -121,10 +126,6 @@ def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: 
 
 def load_story(spec: LabSpec) -> FailureStory | None:
     """Return the story of a failed run, or None if its recording is missing or lacks a part of the run."""
-    from cluster.failure_story.builder import build_failure_story  # a passing run needs none of these
-    from cluster.failure_story.records import StoryRecords
-    from cluster.lab.session.recording import Recording
-
     story = None
     if os.path.isfile(path := spec.record or spec.fallback_record):
         with warn_on_error("the story"), closing(Recording(path)) as recording:
@@ -145,10 +146,6 @@ def _index_long_lines(logs: Sequence[Path]) -> dict[str, str]:
 
 
 def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Sequence[Event], logs: list[Path]) -> str:
-    from cluster.lab.session.recording import Recording  # a passing run needs none of these
-    from tui.browser.run_page.page import Page
-    from tui.browser.run_page.timeline import Timeline
-
     if spec.keep:
         time.sleep(_FLUSH_WAIT_S)
     with closing(Recording(spec.record or spec.fallback_record)) as recording:

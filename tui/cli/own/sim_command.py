@@ -11,6 +11,7 @@ from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.user_systems.targets import Servers
 from tui.cli.launcher_name import with_launcher_name
+lazy from cluster.user_systems.sim.runtimes.choice import has_shim
 
 
 def format_sim_command(spec: LabSpec) -> str:
@@ -20,8 +21,6 @@ def format_sim_command(spec: LabSpec) -> str:
         return ""
     if own.servers is not None:
         return _format_for_servers(own, own.servers)
-    from cluster.user_systems.sim.runtimes.choice import has_shim
-
     argv = [os.fsdecode(word) for word in own.command]
     if not has_shim(argv) and not is_x86_64_linux():
         return ""

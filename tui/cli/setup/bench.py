@@ -17,11 +17,11 @@ import click
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from tui.cli.exits import GOOD
+lazy import tui.tools.bench.suites
+lazy from tui.tools.bench.machine import describe_machine, format_machine
 
 
 def list_benchmarks() -> list[str]:
-    import tui.tools.bench.suites
-
     return sorted(module.name for module in pkgutil.iter_modules(tui.tools.bench.suites.__path__))
 
 
@@ -58,8 +58,6 @@ def command() -> None:
 
 
 def _run_benchmark(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
-    from tui.tools.bench.machine import describe_machine, format_machine
-
     # Treat SIGTERM like Ctrl-C, so that child processes are shut down cleanly.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     host = describe_machine()

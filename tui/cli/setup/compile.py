@@ -7,6 +7,7 @@ import msgspec
 
 from cluster.runtime import native
 from tui.cli.exits import GOOD
+lazy from tui.tools.compiler import compile_modules, remove_build
 
 EPILOG = """\b
 Examples:
@@ -29,8 +30,6 @@ def command(remove_modules: bool, as_json: bool) -> int:
     Requires a C compiler and the Python headers. If faultline was installed as a package, compiling also requires the
     'native' extra.
     """
-    from tui.tools.compiler import compile_modules, remove_build
-
     if remove_modules:
         print(
             "compiled modules removed" if remove_build(native.build_directory()) else "no compiled modules to remove",

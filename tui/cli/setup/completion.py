@@ -9,6 +9,7 @@ import click
 from click.shell_completion import get_completion_class
 
 from tui.cli.launcher_name import LAUNCHER_PATH_VARIABLE
+lazy from tui.cli import faultline
 
 EPILOG = """\b
 To enable it:
@@ -22,8 +23,6 @@ To enable it:
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def command(shell: str) -> int:
     """Print the shell completion script."""
-    from tui.cli import faultline
-
     completion = get_completion_class(shell)
     assert completion is not None
     script = completion(faultline, {}, "faultline", "_FAULTLINE_COMPLETE").source()

@@ -1,9 +1,14 @@
 """`faultline config`: print the dashboard settings and their sources."""
 
+import os
+
 import click
 
 from tui.cli.exits import GOOD, USAGE, print_error
 from tui.cli.launcher_name import with_launcher_name
+lazy from scenarios.packs.registry import missing_directory_errors
+lazy from tui.cli.user_paths import config_file, pack_directories, state_home
+lazy from tui.shell.config import load_config
 
 _VALUE_WIDTH_MIN = 16
 
@@ -27,12 +32,6 @@ Command-line options override environment variables such as FAULTLINE_THEME, whi
 @click.command("config", epilog=EPILOG)
 def command() -> int:
     """Print the dashboard settings and the source of each value."""
-    import os
-
-    from scenarios.packs.registry import missing_directory_errors
-    from tui.cli.user_paths import config_file, pack_directories, state_home
-    from tui.shell.config import load_config
-
     file = config_file()
     config = load_config({}, os.environ, file, state_home())
     width = max(_VALUE_WIDTH_MIN, *(len(value.text) for value in config.values.values()))

@@ -29,6 +29,12 @@ from cluster.runtime.platform.system import IS_LINUX, IS_MACOS, describe_system 
 from scenarios.run.time_scale import measure_wakeup_latency_ms, scale_for_latency
 from tui.cli.exits import ENVIRONMENT, GOOD
 from tui.cli.launcher_name import with_launcher_name
+lazy from cluster.processes.rundir import base_dir
+lazy from cluster.user_systems.sim.runtimes.choice import try_python_shim
+lazy from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
+lazy from scenarios.backends.redis.embedded import find_server_program
+lazy from scenarios.drill.servers.loading.definition import load_server_drill
+lazy from scenarios.drill.servers.loading.systems import SYSTEMS
 
 FSYNC_SAMPLES = 20
 FSYNC_SLOW_MS = 20.0
@@ -75,8 +81,6 @@ def _check_python() -> Finding:
 
 def _explain_shim_failure() -> str:
     """Try the shim on this interpreter and on `python3`, which runs a `.py` node. Return the first error, or ""."""
-    from cluster.user_systems.sim.runtimes.choice import try_python_shim
-
     interpreters = {os.path.realpath(path): path for path in (sys.executable, shutil.which("python3")) if path}
     file_limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     for path in interpreters.values():
@@ -195,8 +199,6 @@ def _check_disk() -> Finding:
 
 def _find_run_dirs_parent() -> Path:
     """Return the parent directory of the labs' run directories."""
-    from cluster.processes.rundir import base_dir
-
     return base_dir()
 
 
@@ -259,8 +261,6 @@ def _check_tmux() -> Finding:
 
 def _check_redis() -> Finding:
     """Check for the Redis client and for a server binary that incidents can start."""
-    from scenarios.backends.redis.embedded import find_server_program
-
     try:
         server = find_server_program()
     except EnvironmentFailed:
@@ -306,8 +306,6 @@ def _check_disk_faults() -> Finding:
 
 
 def _check_native_runtime() -> Finding:
-    from cluster.user_systems.sim.runtimes.native.build import explain_unavailable
-
     if reason := explain_unavailable():
         return Finding(
             "native sim", "note", reason, "run servers and Rust, C, C++, Java and Ruby nodes with faultline own"
@@ -316,9 +314,6 @@ def _check_native_runtime() -> Finding:
 
 
 def _check_server_drills() -> Finding:
-    from scenarios.drill.servers.loading.definition import load_server_drill
-    from scenarios.drill.servers.loading.systems import SYSTEMS
-
     obstacles = {}
     unavailable: list[str] = []  # one reason for each cause, whose name would reveal an answer
     for system in SYSTEMS:

@@ -33,6 +33,14 @@ from tui.tools.screenshots.catalog import (
     LabShot,
 )
 from tui.tools.screenshots.terminal_recording import USER_NAME, TerminalShot, record_terminal
+lazy from cluster.lab.session.recording import Recording
+lazy from tui.cli.lab.headless import run_headless
+lazy from tui.modes.incidents.runs import IncidentRuns, RunDefaults
+lazy from tui.tools.screenshots.animation import write_gif
+lazy from tui.tools.screenshots.capture import capture_dashboard
+lazy from tui.tools.screenshots.cells import BACKGROUND, FOREGROUND, render_last_screen
+lazy from tui.tools.screenshots.conditions import view_when
+lazy from tui.tools.screenshots.svg import add_labels, render_svg, require_package, write_svg_and_png
 
 # How many times to try recording a lab run. Elections are random, so a recording may lack the state that a shot needs,
 # such as a stale leader and a new leader at the same time.
@@ -64,8 +72,6 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
     Requires the development packages. `server-drill` also needs PostgreSQL, `consul` needs Consul and Linux, and
     `server-failure` needs Redis and x86-64 Linux.
     """
-    from tui.tools.screenshots.svg import require_package
-
     for package in ("cairosvg", "PIL", "pyte"):
         require_package(package)
     shots = [shot for shot in SHOTS if not chosen or shot.name in chosen]
@@ -93,9 +99,6 @@ def _print_progress(text: str) -> None:
 
 
 def _capture_lab(run: LabRun, shots: list[LabShot], recording: Path, out_dir: Path) -> None:
-    from tui.tools.screenshots.capture import capture_dashboard
-    from tui.tools.screenshots.svg import add_labels
-
     views = _load_or_record_views(run, shots, recording)
     for shot in shots:
         screenshot = asyncio.run(capture_dashboard(views[shot.name], shot.size, shot.keys))
@@ -103,8 +106,6 @@ def _capture_lab(run: LabRun, shots: list[LabShot], recording: Path, out_dir: Pa
 
 
 def _capture_incident(shot: IncidentShot, runs_dir: Path, out_dir: Path) -> None:
-    from tui.tools.screenshots.capture import capture_dashboard
-
     view = asyncio.run(_load_or_run_pair(shot, runs_dir))
     ui = UiState(screen=shot.screen).with_mode_state(IncidentState(slug=shot.slug))
     screenshot = asyncio.run(capture_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view))
@@ -112,9 +113,6 @@ def _capture_incident(shot: IncidentShot, runs_dir: Path, out_dir: Path) -> None
 
 
 def _capture_terminal(shot: TerminalShot, out_dir: Path) -> None:
-    from tui.tools.screenshots.cells import BACKGROUND, FOREGROUND, render_last_screen
-    from tui.tools.screenshots.svg import render_svg
-
     _print_progress(f"running {shot.command}")
     screen = render_last_screen(record_terminal(shot))
     svg = render_svg(screen, shot.size, f"faultline {shot.command}", BACKGROUND, FOREGROUND)
@@ -122,8 +120,6 @@ def _capture_terminal(shot: TerminalShot, out_dir: Path) -> None:
 
 
 def _save(svg: str, size: tuple[int, int], path: Path) -> None:
-    from tui.tools.screenshots.svg import write_svg_and_png
-
     write_svg_and_png(svg, size[0], path)
     _print_progress(f"{path}.svg and .png")
 
@@ -133,8 +129,6 @@ async def _load_or_run_pair(shot: IncidentShot, runs_dir: Path) -> IncidentView:
 
     Raise `EnvironmentFailed` unless the broken run fails and the fixed run passes.
     """
-    from tui.modes.incidents.runs import IncidentRuns, RunDefaults
-
     incident_runs = IncidentRuns(
         runs_dir, lambda view: None, lambda text, bad: _print_progress(text), RunDefaults(seed=shot.seed, scale=1.0)
     )
@@ -174,9 +168,6 @@ def _load_or_record_views(run: LabRun, shots: list[LabShot], recording: Path) ->
 
 
 def _record_lab_run(run: LabRun, recording: Path) -> None:
-    from cluster.lab.session.recording import Recording
-    from tui.cli.lab.headless import run_headless
-
     _print_progress(f"recording {run.name}: {run.node_count} nodes for {run.duration_s} s")
     report = io.StringIO()
     # Record into a temporary directory, so that an unfinished recording is never reused.
@@ -202,9 +193,6 @@ def _record_lab_run(run: LabRun, recording: Path) -> None:
 
 def _find_views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
     """Return the view for each shot by name, omitting shots whose state never occurs in the recording."""
-    from cluster.lab.session.playback import Recording
-    from tui.tools.screenshots.conditions import view_when
-
     with contextlib.closing(Recording(str(path))) as recording:
         views = {
             shot.name: view_when(recording.events(0, recording.event_count), shot.condition, shot.delay_us)
@@ -214,8 +202,6 @@ def _find_views(path: Path, shots: list[LabShot]) -> dict[str, ClusterView]:
 
 
 def _record_animation(out_dir: Path) -> None:
-    from tui.tools.screenshots.animation import write_gif
-
     path = out_dir / f"{ANIMATION.name}.gif"
     _print_progress(f"running {ANIMATION.command}")
     write_gif(record_terminal(ANIMATION), path)

@@ -16,6 +16,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.debugger.debugger import CommandResult
 from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
+lazy from cluster.runtime.platform.processes import die_with_parent
 
 BLAME_COMMAND: Final = "blame"  # the debugger command that the worker runs
 
@@ -80,8 +81,6 @@ class BlameWorker:
 
 def _run_blame_process() -> None:
     """Run the worker: read a setup from stdin and write the reply to stdout."""
-    from cluster.runtime.platform.processes import die_with_parent
-
     die_with_parent(int(sys.argv[1]))
     debugger = Debugger(msgspec.json.decode(sys.stdin.buffer.read(), type=Setup), lambda name, data: None)
     try:

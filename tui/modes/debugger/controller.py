@@ -38,11 +38,13 @@ from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller
 from tui.shell.input.prompts import CommandLine
 from tui.state import PreviewLine, UiState
+lazy from tui.modes.debugger.lab_timeline import build_timeline
+lazy from tui.modes.debugger.questions.dialog import QuestionDialog  # imports the simulator
+lazy from tui.modes.debugger.timeline_tab import TimelineTab
+lazy from tui.modes.debugger.why_key import WhyKey
 
 if TYPE_CHECKING:
     from cluster.debugger.debuggable_run import DebuggableRun
-    from tui.modes.debugger.timeline_tab import TimelineTab
-    from tui.modes.debugger.why_key import WhyKey
 
 # Pane numbers, as in `UiState.pane`.
 DIAGRAM_PANE = 1  # or the picture that takes its place
@@ -160,8 +162,6 @@ class DebuggerController(Controller):
     def _timeline_tab(self) -> TimelineTab:
         """Return the dashboard's timeline tab, creating it on first use."""
         if self._timeline is None:
-            from tui.modes.debugger.timeline_tab import TimelineTab
-
             self._timeline = TimelineTab(self._context, self)
         return self._timeline
 
@@ -173,8 +173,6 @@ class DebuggerController(Controller):
 
     def _get_why_key(self) -> WhyKey:
         if self._why_key is None:
-            from tui.modes.debugger.why_key import WhyKey
-
             self._why_key = WhyKey(self._context, self._timeline_tab(), self._show_answer)
         return self._why_key
 
@@ -197,8 +195,6 @@ class DebuggerController(Controller):
 
     def explain(self, run: DebuggableRun, step: int, topic: str) -> None:
         """Answer `why TOPIC` at a step of another mode's run. Escape returns to that mode."""
-        from tui.modes.debugger.lab_timeline import build_timeline
-
         self._before_explanation = (self._attached, self._store.ui)
         self._store.dispatch(r.StateChanged(DebuggerState(source=RunSource.RECORDING)))
         self.attach(build_timeline(run))
@@ -451,8 +447,6 @@ class DebuggerController(Controller):
 
     def open_questions(self, line: str, typed_ahead: Sequence[tuple[str, str]] = ()) -> None:
         """Open the dialog for a `what if` command. It receives the keys in `typed_ahead` once its menu has loaded."""
-        from tui.modes.debugger.questions.dialog import QuestionDialog  # imports the simulator
-
         try:
             dialog = QuestionDialog(self._context, self._target, self.run_command, self._line.open)
             dialog.typed_ahead.extend(typed_ahead)

@@ -8,9 +8,11 @@ from tui.modes.debugger.state import DebuggerState
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
+lazy from tui.modes.debugger.controller import DebuggerController
+lazy from tui.modes.debugger.legend import choose_legend
+lazy from tui.modes.debugger.main_keys import choose_main_keys
 
 if TYPE_CHECKING:
-    from tui.modes.debugger.controller import DebuggerController
     from tui.modes.debugger.target import DebugTarget
 
 
@@ -44,8 +46,6 @@ class DebuggerMode(Mode["DebuggerController"]):
         self._run = run
 
     def create_controller(self, context: Context) -> DebuggerController:
-        from tui.modes.debugger.controller import DebuggerController
-
         return DebuggerController(context, self._run)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
@@ -55,9 +55,6 @@ class DebuggerMode(Mode["DebuggerController"]):
         return keys.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.debugger.legend import choose_legend
-        from tui.modes.debugger.main_keys import choose_main_keys
-
         hidden = keys.unavailable_actions(ui)
         if ui.mode_state(DebuggerState).shown_picture is not None:
             hidden += ("columns-by-side", "columns-of-voters")  # a picture has no columns

@@ -1,16 +1,14 @@
 """Registers the demo mode with the dashboard shell: its screen, panes, keys and controller."""
 
-from typing import TYPE_CHECKING
-
 from tui.modes.demo import keys
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
-
-if TYPE_CHECKING:
-    from tui.modes.demo.controller import DemoController
+lazy from tui.modes.demo.controller import DemoController
+lazy from tui.modes.demo.legend import LEGENDS
+lazy from tui.modes.demo.main_keys import MAIN_KEYS
 
 
 class DemoMode(Mode["DemoController"]):
@@ -30,8 +28,6 @@ class DemoMode(Mode["DemoController"]):
     topics = keys.TOPICS
 
     def create_controller(self, context: Context) -> DemoController:
-        from tui.modes.demo.controller import DemoController
-
         return DemoController(context, context.controller_for_class(IncidentsMode).runs)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
@@ -44,7 +40,4 @@ class DemoMode(Mode["DemoController"]):
         return keys.FOOTER
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.demo.legend import LEGENDS
-        from tui.modes.demo.main_keys import MAIN_KEYS
-
         return ModeHelp(LEGENDS[ui.screen], main_keys=MAIN_KEYS)

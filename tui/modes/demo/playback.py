@@ -18,10 +18,13 @@ from scenarios.watch.run_view import RunView
 from tui.modes.demo.recordings import open_run_dir
 from tui.modes.incidents.state import VARIANTS
 from tui.modes.incidents.view import IncidentView, with_differences
+lazy from scenarios.catalog import load_incident
+lazy from scenarios.watch.description import load_updates
+lazy from scenarios.watch.playback import Playback
+lazy from scenarios.watch.reducer import apply_updates
 
 if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
-    from scenarios.watch.playback import Playback
 
 FRAME_INTERVAL_S = 0.05
 
@@ -86,10 +89,6 @@ class PairPlayback:
     async def _play(
         self, slug: str, run_dirs: tuple[Path, Path], completed_variants: Collection[str], time_scale: float
     ) -> None:
-        # Imported lazily: few demos need playback, and it would delay the first frame.
-        from scenarios.catalog import load_incident
-        from scenarios.watch.reducer import apply_updates
-
         spec = load_incident(slug).spec
         playbacks = {
             variant: await asyncio.to_thread(_load_run, spec, run_dir)
@@ -121,8 +120,6 @@ class PairPlayback:
         """Replay one run once its variant is started, or all at once if `time_scale` is 0."""
         if time_scale:
             await self._started[variant].wait()
-        from scenarios.watch.reducer import apply_updates
-
         elapsed_s = 0.0
         last_s = time.monotonic()
         while not playback.is_over:
@@ -145,8 +142,5 @@ class PairPlayback:
 
 
 def _load_run(spec: IncidentSpec, path: Path) -> Playback:
-    from scenarios.watch.description import load_updates
-    from scenarios.watch.playback import Playback
-
     with open_run_dir(path) as run_dir:
         return Playback(load_updates(spec, run_dir))

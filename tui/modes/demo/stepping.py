@@ -11,6 +11,10 @@ from tui.modes.incidents.view import IncidentView
 from tui.shell import reducer as r
 from tui.shell.dashboard import Dashboard
 from tui.shell.store import Store
+lazy from scenarios.catalog import load_incident
+lazy from scenarios.watch.description import load_updates
+lazy from scenarios.watch.picture.moments import list_moments
+lazy from tui.modes.incidents.panes.drawings.picture import prepare_scene
 
 
 class RunStepper:
@@ -57,12 +61,6 @@ class RunStepper:
 
 
 def _load_moments(view: IncidentView, variant: str) -> list[RunView]:
-    # Imported lazily, because they would delay the first frame.
-    from scenarios.catalog import load_incident
-    from scenarios.watch.description import load_updates
-    from scenarios.watch.picture.moments import list_moments
-    from tui.modes.incidents.panes.drawings.picture import prepare_scene
-
     scene = prepare_scene(view, variant)
     assert scene is not None
     assert scene.whole.description is not None

@@ -10,10 +10,12 @@ from tui.shell.action import Action
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
+lazy from tui.modes.drill.controller import DrillController
+lazy from tui.modes.drill.legend import LEGENDS
+lazy from tui.modes.drill.main_keys import choose_main_keys
 
 if TYPE_CHECKING:
     from tui.modes.drill.console_context import Drill
-    from tui.modes.drill.controller import DrillController
 
 
 class DrillMode(Mode["DrillController"]):
@@ -55,8 +57,6 @@ class DrillMode(Mode["DrillController"]):
         self._drill = drill
 
     def create_controller(self, context: Context) -> DrillController:
-        from tui.modes.drill.controller import DrillController
-
         assert self._drill is not None, "the drill screens need a drill"
         return DrillController(context, self._drill)
 
@@ -67,7 +67,4 @@ class DrillMode(Mode["DrillController"]):
         return keys.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.drill.legend import LEGENDS
-        from tui.modes.drill.main_keys import choose_main_keys
-
         return ModeHelp(LEGENDS[ui.screen], main_keys=choose_main_keys(ui))

@@ -10,7 +10,6 @@ Invariants:
 from collections.abc import Callable
 from functools import cached_property, partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from cluster.commands import parse
 from cluster.core.errors import UsageError
@@ -40,9 +39,8 @@ from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice, QuitOption
 from tui.shell.input.prompts import CommandLine, PausePrompt
 from tui.state import HOME_SCREEN, StatusText, UiState
-
-if TYPE_CHECKING:
-    from tui.modes.incidents.runs import IncidentRuns, RunDefaults
+lazy from tui.modes.incidents.panes import broken, differences, fixed, scrolling
+lazy from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 SCREENS = ("incidents", "run")
 TABLE_PANES = (*VARIANTS, "differences")  # the panes whose table scrolls when the pane is zoomed (maximized)
@@ -79,8 +77,6 @@ class IncidentController(Controller):
     @cached_property
     def runs(self) -> IncidentRuns:
         """The incident loader and runner. It is created on first use, because its import would slow down startup."""
-        from tui.modes.incidents.runs import IncidentRuns, RunDefaults
-
         return IncidentRuns(
             self._runs_dir,
             self.publish,
@@ -263,9 +259,6 @@ class IncidentController(Controller):
         name = self._dashboard.focused_pane()
         if not ui.zoom or name not in TABLE_PANES or not (sizes := self._dashboard.visible_panes(name)):
             return False
-        # Imported on first use, because importing the panes would slow down startup.
-        from tui.modes.incidents.panes import broken, differences, fixed, scrolling
-
         rows = {BROKEN: broken.rows, FIXED: fixed.rows, "differences": differences.rows}[name]
         # The furthest offset that this key can reach. It is at least 1, to find out whether the pane scrolls at all.
         limit = max(1, ui.scroll, ui.scroll + row_count)

@@ -8,9 +8,11 @@ from tui.modes.incidents.state import BROKEN, FIXED
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
+lazy from tui.modes.incidents.controller import IncidentController
+lazy from tui.modes.incidents.legend import LEGENDS
+lazy from tui.modes.incidents.main_keys import MAIN_KEYS
 
 if TYPE_CHECKING:
-    from tui.modes.incidents.controller import IncidentController
     from tui.modes.incidents.runs import RunDefaults
 
 
@@ -47,8 +49,6 @@ class IncidentsMode(Mode["IncidentController"]):
         self._defaults = defaults
 
     def create_controller(self, context: Context) -> IncidentController:
-        from tui.modes.incidents.controller import IncidentController
-
         return IncidentController(context, self._runs_dir, self._defaults)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
@@ -58,7 +58,4 @@ class IncidentsMode(Mode["IncidentController"]):
         return keys.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.incidents.legend import LEGENDS
-        from tui.modes.incidents.main_keys import MAIN_KEYS
-
         return ModeHelp(LEGENDS[ui.screen], main_keys=MAIN_KEYS[ui.screen])

@@ -64,6 +64,11 @@ from tui.shell.keys import rejection_message
 from tui.shell.store import CommandResponse
 from tui.state import HOME_SCREEN, PreviewLine, Prompt, UiState, hints
 from tui.widgets.drawing.spans import text_of
+lazy from tui.modes.lab.copy_text import (
+    format_events,
+    format_selected_row,  # not needed for the first frame
+)
+lazy from tui.modes.lab.questions import ask_about_selection  # not needed for the first frame
 
 if TYPE_CHECKING:
     from tui.modes.lab.questions import Question
@@ -410,8 +415,6 @@ class LabController(Controller):
 
     def ask_about_selection(self) -> Question | None:
         """Return the question about what the user has selected, for the `W` key."""
-        from tui.modes.lab.questions import ask_about_selection  # not needed for the first frame
-
         ui = self._store.ui
         return ask_about_selection(self._store.view, ui, self._dashboard.focused_pane(), self._node_selected_us)
 
@@ -423,14 +426,10 @@ class LabController(Controller):
 
     def row_text(self) -> str:
         """Return the selected row in full, for the clipboard."""
-        from tui.modes.lab.copy_text import format_selected_row  # not needed for the first frame
-
         return format_selected_row(self._dashboard.focused_pane(), self._store.view, self._store.ui)
 
     def pane_text(self, lines: int) -> str:
         """Return the text to copy from the EVENTS pane: up to `lines` events, without truncation."""
-        from tui.modes.lab.copy_text import format_events
-
         return (
             format_events(self._store.view, self._store.ui, lines) if self._dashboard.focused_pane() == "events" else ""
         )

@@ -1,16 +1,15 @@
 """`LabMode`: declares the dashboard's screens, panes, keys and help for a live or replayed cluster."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tui.modes.lab import keys
 from tui.modes.lab.footer import build_footer
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
-
-if TYPE_CHECKING:
-    from tui.modes.lab.controller import LabController
+lazy from tui.modes.lab.controller import LabController
+lazy from tui.modes.lab.legend import legend_for_screen
+lazy from tui.modes.lab.main_keys import choose_main_keys
 
 
 class LabMode(Mode["LabController"]):
@@ -63,8 +62,6 @@ class LabMode(Mode["LabController"]):
     topics = keys.HELP_HEADING_BY_GROUP
 
     def create_controller(self, context: Context) -> LabController:
-        from tui.modes.lab.controller import LabController
-
         return LabController(context)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
@@ -74,7 +71,4 @@ class LabMode(Mode["LabController"]):
         return build_footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.lab.legend import legend_for_screen
-        from tui.modes.lab.main_keys import choose_main_keys
-
         return ModeHelp(legend_for_screen(ui), lists_commands=not ui.observer, main_keys=choose_main_keys(ui))

@@ -18,13 +18,15 @@ from tui.modes.picture.mode import PictureMode
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, ModeHelp
 from tui.state import UiState
+lazy from tui.modes.own.controller import ApplicationController, ServersController, UserNodeController
+lazy from tui.modes.own.legend import PICTURE_LEGEND, TIMELINE_LEGEND, application_legend, legend, members_legend
+lazy from tui.modes.own.main_keys import PROGRAM_KEYS, TIMELINE_KEYS, choose_main_keys
+lazy from tui.modes.own.picture import UserNodePictureController
+lazy from tui.modes.own.timeline.controller import ProgramDebuggerController, UserNodeTimelineController
 
 if TYPE_CHECKING:
     from cluster.debugger.debugger import WriteFile
     from tui.modes.debugger.target import DebugTarget
-    from tui.modes.own.controller import ApplicationController, ServersController, UserNodeController
-    from tui.modes.own.picture import UserNodePictureController
-    from tui.modes.own.timeline.controller import ProgramDebuggerController, UserNodeTimelineController
 
 
 class UserNodeMode(LabMode):
@@ -62,17 +64,12 @@ class UserNodeMode(LabMode):
     actions = keys.ACTIONS
 
     def create_controller(self, context: Context) -> UserNodeController:
-        from tui.modes.own.controller import UserNodeController
-
         return UserNodeController(context)
 
     def footer(self, ui: UiState) -> Footer:
         return adapt_to_faults_screen(keys.footer(ui, self.kind), ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.own.legend import legend
-        from tui.modes.own.main_keys import choose_main_keys
-
         return ModeHelp(
             legend(ui, self.kind),
             lists_commands=not ui.observer,
@@ -98,8 +95,6 @@ class ServersMode(UserNodeMode):
     actions = keys.SERVER_ACTIONS
 
     def create_controller(self, context: Context) -> ServersController:
-        from tui.modes.own.controller import ServersController
-
         return ServersController(context)
 
 
@@ -117,13 +112,9 @@ class ApplicationMode(ReplicatedApplicationMode):
     verbs = tuple(verb for verb in SERVER_VERBS if verb.verb != "to")
 
     def create_controller(self, context: Context) -> ApplicationController:
-        from tui.modes.own.controller import ApplicationController
-
         return ApplicationController(context)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.own.legend import application_legend
-
         return super().help(ui)._replace(legend=application_legend(ui))
 
 
@@ -138,8 +129,6 @@ class MembersMode(ServersMode):
     actions = keys.MEMBERS_ACTIONS
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.own.legend import members_legend
-
         return super().help(ui)._replace(legend=members_legend(ui))
 
 
@@ -149,16 +138,12 @@ class UserNodePictureMode(PictureMode):
     actions = keys.PICTURE_ACTIONS
 
     def create_controller(self, context: Context) -> UserNodePictureController:
-        from tui.modes.own.picture import UserNodePictureController
-
         return UserNodePictureController(context)
 
     def needs_controller(self, ui: UiState) -> bool:
         return ui.screen == "messages"
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.own.legend import PICTURE_LEGEND
-
         built_in = super().help(ui)
         return built_in._replace(legend={**built_in.legend, **PICTURE_LEGEND})
 
@@ -184,8 +169,6 @@ class UserNodeTimelineMode(DebuggerMode):
         self._save_export = save_export
 
     def create_controller(self, context: Context) -> UserNodeTimelineController:
-        from tui.modes.own.timeline.controller import UserNodeTimelineController
-
         return UserNodeTimelineController(context, self._run, self._save_export)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
@@ -195,9 +178,6 @@ class UserNodeTimelineMode(DebuggerMode):
         return timeline_keys.footer(ui)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.own.legend import TIMELINE_LEGEND
-        from tui.modes.own.main_keys import TIMELINE_KEYS
-
         return ModeHelp(
             TIMELINE_LEGEND,
             lists_commands=ui.has_lab and not ui.observer,
@@ -213,8 +193,6 @@ class ProgramDebuggerMode(DebuggerMode):
     actions = timeline_keys.PROGRAM_DEBUGGER_ACTIONS
 
     def create_controller(self, context: Context) -> ProgramDebuggerController:
-        from tui.modes.own.timeline.controller import ProgramDebuggerController
-
         return ProgramDebuggerController(context, self._run)
 
     def footer(self, ui: UiState) -> Footer:
@@ -223,7 +201,4 @@ class ProgramDebuggerMode(DebuggerMode):
         return footer._replace(groups=groups)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.own.legend import TIMELINE_LEGEND
-        from tui.modes.own.main_keys import PROGRAM_KEYS
-
         return ModeHelp(TIMELINE_LEGEND, hidden=super().help(ui).hidden, main_keys=PROGRAM_KEYS)

@@ -28,6 +28,7 @@ from tui.shell.action import Action
 from tui.shell.controller import Context, Controller
 from tui.shell.reducer import StateChanged
 from tui.state import UiState
+lazy from tui.modes.picture.export import save_clip
 
 FRAMES_PER_S: Final = 21  # slightly above 20, so that a late frame does not take the rate below that
 NOTHING_TO_REPLAY: Final = "no election, suspicion, rumor or put to replay: press p, g or n to cause one"
@@ -214,8 +215,6 @@ class PictureController(Controller):
         self._store.set_mode_view(view, self._store.ui.with_mode_state(PictureState(view.playback)))
 
     async def _save_clip(self) -> None:
-        from tui.modes.picture.export import save_clip
-
         if (player := self.players.get("picture")) is None:
             raise UsageError("the replay is still loading")
         self._dashboard.show_toast("saving the replay …")

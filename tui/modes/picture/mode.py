@@ -1,16 +1,14 @@
 """Registers the moving picture with the dashboard shell."""
 
-from typing import TYPE_CHECKING
-
 from tui.modes.lab.state import is_topology_maximized
 from tui.modes.picture import keys
 from tui.modes.picture.state import PictureState
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
-
-if TYPE_CHECKING:
-    from tui.modes.picture.controller import PictureController
+lazy from tui.modes.picture.controller import PictureController
+lazy from tui.modes.picture.legend import LEGEND
+lazy from tui.modes.picture.main_keys import MAIN_KEYS
 
 
 class PictureMode(Mode["PictureController"]):
@@ -27,8 +25,6 @@ class PictureMode(Mode["PictureController"]):
     topics = keys.HELP_HEADING_BY_GROUP
 
     def create_controller(self, context: Context) -> PictureController:
-        from tui.modes.picture.controller import PictureController
-
         return PictureController(context)
 
     def needs_controller(self, ui: UiState) -> bool:
@@ -41,7 +37,4 @@ class PictureMode(Mode["PictureController"]):
         return keys.build_footer(ui.mode_state(PictureState).playback)
 
     def help(self, ui: UiState) -> ModeHelp:
-        from tui.modes.picture.legend import LEGEND
-        from tui.modes.picture.main_keys import MAIN_KEYS
-
         return ModeHelp(LEGEND, main_keys=MAIN_KEYS)

@@ -1,16 +1,12 @@
 """Registers the keys `I` and `S` with the dashboard shell."""
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from tui.modes.reenactment import keys
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode
 from tui.state import UiState
-
-if TYPE_CHECKING:
-    from tui.modes.reenactment.controller import ReenactmentController
+lazy from tui.modes.reenactment.controller import ReenactmentController
 
 
 class ReenactmentMode(Mode["ReenactmentController"]):
@@ -21,8 +17,6 @@ class ReenactmentMode(Mode["ReenactmentController"]):
     actions = keys.ACTIONS
 
     def create_controller(self, context: Context) -> ReenactmentController:
-        from tui.modes.reenactment.controller import ReenactmentController
-
         return ReenactmentController(context)
 
     def needs_controller(self, ui: UiState) -> bool:

@@ -3,6 +3,7 @@
 from cluster.commands import Verb, find_leading_verb, parse
 from cluster.commands.dialect import Dialect
 from cluster.core.errors import UsageError
+lazy from cluster.commands.verbs import user_node_tables, user_nodes
 
 
 def find_verb(text: str, dialect: Dialect) -> Verb | None:
@@ -13,8 +14,6 @@ def find_verb(text: str, dialect: Dialect) -> Verb | None:
     """
     if not dialect.has_user_nodes:
         return find_leading_verb(text)
-    from cluster.commands.verbs import user_node_tables, user_nodes
-
     try:
         command: object = parse(text, dialect)
     except UsageError:

@@ -17,6 +17,8 @@ from tui.web.host.mirror import Mirror
 from tui.web.links import Link, LinkTable
 from tui.web.messages import Page
 from tui.widgets.drawing.spans import count
+lazy from tui.modes.talk.panes import caption
+lazy from tui.modes.talk.view import TalkView
 
 _CAPTION_WIDTH = 1_000  # enough that no text is cut
 _CAPTION_HEIGHT = 4
@@ -70,9 +72,6 @@ class ShareController(Controller):
     def _read_caption(self) -> str:
         if self._store.ui.screen != "talk":
             return ""
-        from tui.modes.talk.panes import caption
-        from tui.modes.talk.view import TalkView
-
         rows = caption.rows(self._store.mode_view(TalkView), self._store.ui, _CAPTION_WIDTH, _CAPTION_HEIGHT)
         return mask_controls(" ".join(word for row in rows for word in "".join(text for text, _ in row).split()))
 

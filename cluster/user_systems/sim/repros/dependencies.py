@@ -28,6 +28,7 @@ from cluster.server_file.placeholders import expand_constants
 from cluster.user_systems.sim.runtimes.native.build import describe_machine
 from cluster.user_systems.sim.runtimes.native.settings import is_program_code
 from cluster.user_systems.targets import Servers
+lazy from cluster.user_systems.sim.servers.sandbox import resolve_folder  # other programs start faster without it
 
 # An interpreter, a wrapper or a part of Python's standard library, wherever it is installed
 _INTERPRETER_FILE = re.compile(
@@ -128,8 +129,6 @@ def _to_stored_text(text: str, secrets: tuple[str, ...]) -> str:
 
 def collect_dependencies(file: ServerFile, imports: Iterable[str]) -> Dependencies:
     """Describe a run of `file` on this machine, in which the programs read the files `imports`."""
-    from cluster.user_systems.sim.servers.sandbox import resolve_folder  # other programs start faster without it
-
     secrets = Servers(file).list_secrets()
     places = {f"{{{name}}}": file.constants[name] for name in ("dir", "python") if name in file.constants}
     for server in file.servers:  # Redis, for one, sends this path to its peers

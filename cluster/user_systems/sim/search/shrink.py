@@ -44,6 +44,9 @@ from cluster.user_systems.sim.run.outcome import ProgramOutcome
 from cluster.user_systems.sim.search import edits
 from cluster.user_systems.sim.search.candidates import TOO_LONG, Candidate, CandidateRunner
 from cluster.user_systems.sim.setup import PlannedOperation, ProgramSetup
+lazy from cluster.user_systems.sim.servers.aiming.requests import (
+    PAUSE_LENGTHS_US,
+)  # only servers need its decoders
 
 RUNS_MAX: Final = 250
 COST_MAX: Final = 150_000  # over all runs; about 30 CPU seconds
@@ -433,10 +436,6 @@ def _shorten_aimed_pause(search: Shrinker) -> None:
     setup = search.setup
     match edits.list_faults(setup):
         case [ScriptLine(command=model.Pause(after=after) as pause) as line] if after:
-            from cluster.user_systems.sim.servers.aiming.requests import (
-                PAUSE_LENGTHS_US,
-            )  # only servers need its decoders
-
             lines = [replace(line, command=replace(pause, for_us=each)) for each in PAUSE_LENGTHS_US]
             search.try_first(
                 edits.end_at(edits.with_faults(setup, [each]), edits.find_end_us(setup, each) + _AFTERMATH_US)

@@ -32,6 +32,7 @@ from scenarios.kit.sketch.hyperloglog import (
     merge_sketches,
     merge_unchecked,
 )
+lazy from scenarios.backends.redis.client import RedisClient  # takes about 250 ms to load
 
 # Store a binary string given as hex digits, because this project's Redis client only sends text.
 UPLOAD_SCRIPT = f"""
@@ -92,8 +93,6 @@ async def _merge_in_redis(process: Process, shard_names: list[str], sketches: li
     `sketches` are uploaded first. The list is empty if the shards counted directly in Redis. Raise `Incompatible` if
     Redis rejects a sketch.
     """
-    from scenarios.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
-
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
     # Every key is deleted by the merge or expires after ten minutes, because the server may be the user's own.

@@ -26,6 +26,7 @@ from typing import Any
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, serve
 from scenarios.kit.sketch.hyperloglog import HyperLogLog
+lazy from scenarios.backends.redis.client import RedisClient  # takes about 250 ms to load
 
 PRECISION = 14
 LEGACY_PRECISION = 13
@@ -77,8 +78,6 @@ async def main(process: Process) -> None:
 
 async def _connect_redis_counter(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
     """Connect to Redis and return a function that adds users to this shard's sketch there."""
-    from scenarios.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
-
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
     return lambda users: redis.script(PFADD_SCRIPT, (redis_key(process, process.name),), *users)

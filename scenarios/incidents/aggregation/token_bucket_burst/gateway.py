@@ -27,6 +27,7 @@ from scenarios.incidents.aggregation.token_bucket_burst.bucket import BucketConf
 from scenarios.incidents.aggregation.token_bucket_burst.redis_bucket import RedisBuckets
 from scenarios.kit import gateway
 from scenarios.kit.process import Process
+lazy from scenarios.backends.redis.client import RedisClient  # takes about 250 ms to load
 
 
 async def main(process: Process) -> None:
@@ -55,8 +56,6 @@ async def _open_buckets(process: Process, bucket_config: Callable[[], BucketConf
     """Return the buckets that the `store` setting selects: in memory or in Redis."""
     if process.setting("store") == "local":
         return TokenBuckets(bucket_config)
-    from scenarios.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
-
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
     return RedisBuckets(redis, process.key_prefix, bucket_config, lambda: process.setting("clock_source") == "redis")

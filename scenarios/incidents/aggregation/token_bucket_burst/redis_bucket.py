@@ -5,12 +5,9 @@ the Redis clock.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from scenarios.incidents.aggregation.token_bucket_burst.bucket import BucketConfig
-
-if TYPE_CHECKING:
-    from scenarios.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
+lazy from scenarios.backends.redis.client import RedisClient  # takes about 250 ms to load
 
 # ARGV: capacity, ms per token, current time in ms ('TIME' selects the Redis clock), tokens to take.
 # Returns the bucket's previous token count. The count is a string because Redis truncates Lua numbers to integers.

@@ -31,6 +31,8 @@ from scenarios.incidents.convergence.pn_counter_oversell.shop_database import Sh
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.kit.rpc import OK, Handler, RpcClient, serve
+lazy from scenarios.backends.redis.client import RedisClient
+lazy from scenarios.incidents.convergence.pn_counter_oversell.redis_inventory import RedisInventory
 
 SOLD_OUT = 410  # the RPC status if no unit is available
 UNAVAILABLE = 503  # the RPC status if the central store is unreachable
@@ -92,10 +94,6 @@ async def _open_central_inventory(process: Process) -> CentralInventory | None:
     if process.setting("inventory") == "cp":
         return RaftInventory(await open_kv(process, RAFT_BACKEND, timeout_ms=timeout_ms), process.key_prefix)
     if process.setting("inventory") == "redis":
-        # Imported lazily: the Redis client takes longer to load than the rest of the shop.
-        from scenarios.backends.redis.client import RedisClient
-        from scenarios.incidents.convergence.pn_counter_oversell.redis_inventory import RedisInventory
-
         redis = RedisClient(process.backends[REDIS_BACKEND][0])
         await redis.ping()
         return RedisInventory(redis, process.key_prefix, timeout_ms)

@@ -10,6 +10,7 @@ from scenarios.backends.etcd.interface import Kv
 from scenarios.backends.etcd.lock import KvLock
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
+lazy from scenarios.incidents.election.split_brain_scheduler.redis_leader_store import RedisLeaderStore
 
 LOCK_NAME = "duty"
 # Timeout for a request to the store.
@@ -72,9 +73,6 @@ async def open_leader_store(process: Process, lock: str, *, replicated: bool) ->
     """
     if lock == "raft":
         return KvLeaderStore(await open_kv(process, "kv", timeout_ms=TIMEOUT_MS), process.key_prefix)
-    # Imported lazily: the Redis client takes about 250 ms to load.
-    from scenarios.incidents.election.split_brain_scheduler.redis_leader_store import RedisLeaderStore
-
     return RedisLeaderStore(
         process.backends["redis"],
         process.key_prefix,

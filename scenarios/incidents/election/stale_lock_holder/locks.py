@@ -12,6 +12,8 @@ from cluster.core.errors import UsageError
 from scenarios.backends.etcd.lock import KvLock
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
+lazy from scenarios.incidents.election.stale_lock_holder.redlock import Redlock
+lazy from scenarios.kit.redis_lock import RedisLock
 
 
 class Lock(Protocol):
@@ -32,14 +34,9 @@ class Lock(Protocol):
 
 async def open_lock(kind: str, process: Process) -> Lock:
     """Connect to the lock service of the given kind: "redis", "redlock5" or "raft"."""
-    # Imported lazily: the Redis client takes about 250 ms to load.
     if kind == "redis":
-        from scenarios.kit.redis_lock import RedisLock
-
         return await RedisLock.open(process.backends["redis"][0], process.key_prefix)
     if kind == "redlock5":
-        from scenarios.incidents.election.stale_lock_holder.redlock import Redlock
-
         return await Redlock.open(process.backends["redlock"], process.key_prefix)
     if kind == "raft":
         return KvLock(await open_kv(process, "kv"), process.key_prefix)

@@ -182,8 +182,8 @@ def test_only_a_first_drill_is_limited_to_small_incidents(monkeypatch):
         return len(spec.processes) == 2 and not spec.backends
 
     history = []
-    monkeypatch.setattr("scenarios.catalog.load_specs", lambda: SPECS)
-    monkeypatch.setattr("scenarios.drill.report.history.load_all", lambda home: (history, []))
+    monkeypatch.setattr("tui.cli.drill.choice.load_specs", lambda: SPECS)
+    monkeypatch.setattr("tui.cli.drill.choice.load_all", lambda home: (history, []))
     seed = find_seed("gossip-storm", SPECS, 1)
     assert all(is_small(choose(effective_seed=seed + offset)) for offset in range(8))
     assert choose(seed=seed).slug == choose(effective_seed=seed, any_incident=True).slug == "gossip-storm"

@@ -191,7 +191,9 @@ async def test_overloaded_host_gives_no_result(prove, stage):
 @needs("redis-server")
 @pytest.mark.parametrize(("verdicts", "exit_code"), [([True, None], 3), ([None, False], 2), ([True, True], 0)])
 def test_validate_exits_with_3_only_if_no_cause_is_invalid(tmp_path, monkeypatch, verdicts, exit_code):
-    monkeypatch.setattr(proof, "prove_cause", AsyncMock(side_effect=[(verdict, "text") for verdict in verdicts]))
+    monkeypatch.setattr(
+        "tui.cli.incident.validate.prove_cause", AsyncMock(side_effect=[(verdict, "text") for verdict in verdicts])
+    )
     second = CAUSES[CAUSES.index("[cause") :].replace("no_replicas", "second")
     assert run(["validate", write_drill(tmp_path, CAUSES + second)]) == exit_code
 

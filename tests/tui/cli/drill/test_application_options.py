@@ -7,7 +7,7 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.servers.loading.definition import Setup, write_causes
-from scenarios.drill.servers.own import generator, preparation
+from scenarios.drill.servers.own import generator
 from tests.programs import needs
 from tests.scenarios.drill.servers.own.applications import STORE
 from tui.cli import run
@@ -23,7 +23,7 @@ def _shop(tmp_path, monkeypatch):
     async def start(*_, **__):
         raise EnvironmentFailed(STARTED)
 
-    monkeypatch.setattr(preparation, "prepare_drill", start)
+    monkeypatch.setattr("tui.cli.drill.server_choice.prepare_drill", start)
     monkeypatch.chdir(tmp_path)
     copy_examples(tmp_path)
 

@@ -26,7 +26,7 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     monkeypatch.setattr(time_scale, "measure_core_share", lambda: 1.0)
     monkeypatch.setattr(host_load, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
-        "scenarios.drill.engine.factory.create_session",
+        "tui.cli.drill.text_mode.create_session",
         lambda card, plan, script, _runs, scale, _urls, tell, _blind, _servers, _short, _responsive: LoadSampledSession(
             card, plan, script, scale, tell
         ),
@@ -82,7 +82,7 @@ def test_display_options_reach_the_console(tmp_path: Path, monkeypatch: pytest.M
 
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
-    monkeypatch.setattr("tui.cli.dashboard.require_terminal", lambda: None)
+    monkeypatch.setattr("tui.cli.drill.full_screen.require_terminal", lambda: None)
     monkeypatch.setattr("tui.cli.drill.drill.supports_full_screen", lambda: True)
     monkeypatch.setattr("tui.cli.drill.full_screen._run_app", run_console)
     run(["drill", "stale-lock-holder", "--scale", "1", "--ascii", "--theme", "paper"])

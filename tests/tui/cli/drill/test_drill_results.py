@@ -36,7 +36,7 @@ def workspace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(
-        "scenarios.drill.engine.factory.create_session",
+        "tui.cli.drill.text_mode.create_session",
         lambda spec, plan, script, _runs, scale, _urls, listener, _blind, _servers, _short, _responsive: FakeSession(
             spec, plan, script, scale, listener
         ),

@@ -95,7 +95,7 @@ def test_announced_wait_does_not_reveal_the_first_affected_batch(is_short, wait_
 @pytest.mark.processes
 @pytest.mark.timeout(300)
 def test_first_drill_pages_about_the_cluster(monkeypatch, capsys):
-    monkeypatch.setattr("scenarios.run.runner.choose_seed", lambda seed: SEED_COUNT["crashed_process-1"])
+    monkeypatch.setattr("tui.cli.drill.drill.choose_seed", lambda seed: SEED_COUNT["crashed_process-1"])
     run(["drill", "--level", "3", "--batches", "1", "--json"])
     log = json.loads(capsys.readouterr().out)["log"]
     assert log["plan"]["slug"] == "lab"

@@ -221,6 +221,6 @@ def test_recorded_demo_requires_saved_pairs(
     assert run(["demo", "--recorded", "--only", "2,3", "--runs", str(tmp_path)]) == USAGE
     said = capsys.readouterr().err
     assert f"no recorded runs of {resolve_incident('3')}: run faultline demo --rehearse --only" in said
-    monkeypatch.setattr("scenarios.verdict.verdicts.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
+    monkeypatch.setattr("tui.cli.incident.demo.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
     # With the pairs present, only the terminal is missing.
     assert run(["demo", "--recorded", "--only", "2,3", "--runs", str(tmp_path)]) == ENVIRONMENT

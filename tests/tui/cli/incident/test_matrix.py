@@ -40,7 +40,7 @@ def judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
             return compute_verdict(incident, stale_lock_run(records, TWICE, late=False), 1.0)
         return compute_verdict(incident, stale_lock_run(records, WORSE if asked.settings else TWICE), 1.0)
 
-    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", instead)
     for place in ("options", "run_in_series"):
         monkeypatch.setattr(f"tui.cli.incident.{place}.measure_scale", lambda _: 1)
 
@@ -85,7 +85,7 @@ def test_json_report_has_the_displayed_table(
             run_dir="",
         )
 
-    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", instead)
     assert run(["matrix", "one-quorum-stale", "--seed", "7", "--runs", str(tmp_path)]) == GOOD
     words = " ".join(capsys.readouterr().out.split())
     assert "ONE FAIL (7) FAIL (7) FAIL (7) * 90 saved" in words
@@ -117,7 +117,7 @@ def test_earlier_verdicts_survive_a_later_environment_failure(
             raise EnvironmentFailed(f"cannot make {tmp_path}/it: No space left on device")
         return compute_verdict(incident, stale_lock_run(tmp_path / "first", TWICE), 1.0)
 
-    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", instead)
     assert run([command, "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path)]) == ENVIRONMENT
     said = capsys.readouterr().out
     assert ("broken FAIL 2 " if command == "matrix" else "2 violations") in " ".join(said.split())
@@ -139,7 +139,7 @@ def test_machine_load_is_not_attributed_to_a_setting(
         )
 
     busy = iter([1, 4])
-    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", instead)
     monkeypatch.setattr("tui.cli.incident.run_in_series.measure_scale", lambda _: next(busy, 1))
     run(["matrix", "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path / "runs"), *options])
     assert asked_for[: len(scales)] == scales
@@ -180,7 +180,7 @@ def test_effects_are_not_saved_without_a_conclusive_broken_run(tmp_path, monkeyp
         return compute_verdict(incident, stale_lock_run(records, TWICE, late=False), 1.0, failure)
 
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", instead)
     run(["matrix", "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path / "runs"), "--save"])
     assert f"not saving the results, because each is compared with the broken run: {verdict}" in capsys.readouterr().err
     assert read_local(effects_home(), "stale-lock-holder") is None

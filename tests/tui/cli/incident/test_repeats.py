@@ -36,7 +36,7 @@ class Host:
 @pytest.fixture
 def host(tmp_path, monkeypatch):
     host = Host(tmp_path)
-    monkeypatch.setattr("scenarios.run.runner.run", host.run_incident)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", host.run_incident)
     for module in ("options", "run_in_series"):
         monkeypatch.setattr(f"tui.cli.incident.{module}.measure_scale", lambda _: 1)
     return host

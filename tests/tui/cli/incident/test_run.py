@@ -27,7 +27,7 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[RunOptions]:
         heard.append(asked)
         return outcome
 
-    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", instead)
     monkeypatch.setattr("tui.cli.incident.options.measure_scale", lambda _: 1)
     return heard
 

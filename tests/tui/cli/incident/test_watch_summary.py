@@ -119,7 +119,7 @@ def test_verdicts_from_earlier_sessions_are_ignored(
         app.context.controller_for_class(IncidentsMode).runs.latest_runs[SLUG, "broken"] = CUT_SHORT
         return []
 
-    monkeypatch.setattr("tui.cli.dashboard.require_terminal", lambda: None)
-    monkeypatch.setattr("tui.cli.dashboard.run_app", quit_early)
+    monkeypatch.setattr("tui.cli.incident.watch.require_terminal", lambda: None)
+    monkeypatch.setattr("tui.cli.incident.watch.run_app", quit_early)
     assert run(["run", SLUG, "--watch", "--runs", str(tmp_path)]) == UNKNOWN
     assert capsys.readouterr().out.splitlines() == [ENDED_LINE]

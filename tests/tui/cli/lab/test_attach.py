@@ -7,6 +7,7 @@ import pytest
 from cluster.processes import rundir
 from tui.cli import run
 from tui.cli.exits import USAGE
+from tui.cli.lab import attach
 
 
 @pytest.mark.parametrize(
@@ -20,8 +21,8 @@ from tui.cli.exits import USAGE
 def test_several_labs_are_listed_and_none_is_chosen(
     arguments: list[str], how: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(rundir, "base_dir", lambda: tmp_path)
-    monkeypatch.setattr(rundir, "other_bases", lambda chosen: [])
+    monkeypatch.setattr(attach, "base_dir", lambda: tmp_path)
+    monkeypatch.setattr(attach, "other_bases", lambda chosen: [])
     labs = [rundir.create_run_dir(tmp_path) for _ in range(2)]  # without a supervisor behind them
     assert run(["attach", *arguments]) == USAGE
     for lab in labs:
@@ -36,8 +37,8 @@ def test_several_labs_are_listed_and_none_is_chosen(
 
 
 def test_stopping_without_a_lab_does_not_advise_starting_one(tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr(rundir, "base_dir", lambda: tmp_path)
-    monkeypatch.setattr(rundir, "other_bases", lambda chosen: [])
+    monkeypatch.setattr(attach, "base_dir", lambda: tmp_path)
+    monkeypatch.setattr(attach, "other_bases", lambda chosen: [])
     assert run(["attach", "--end"]) == USAGE
     assert capsys.readouterr().err.endswith("no lab is running, so there is nothing to stop\n")
 

@@ -135,7 +135,7 @@ def test_help_lists_all_script_keywords(capsys: pytest.CaptureFixture[str]) -> N
 )
 def test_dashboard_traces_a_small_lab_by_default(monkeypatch, options, tracing, rolling_trace):
     specs = []
-    monkeypatch.setattr("tui.cli.lab.dashboard.start_and_show_lab", lambda spec, *_, **__: specs.append(spec) or GOOD)
+    monkeypatch.setattr("tui.cli.lab.live.start_and_show_lab", lambda spec, *_, **__: specs.append(spec) or GOOD)
     assert run(["live", *options.split()]) == GOOD
     assert [(spec.tracing, spec.rolling_trace) for spec in specs] == [(tracing, rolling_trace)]
 

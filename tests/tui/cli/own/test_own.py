@@ -7,7 +7,6 @@ import pytest
 
 from cluster.core.types import MS, SECOND
 from tui.cli import run
-from tui.cli.own import headless as own_headless
 from tui.cli.own import options as own_options
 
 
@@ -20,7 +19,7 @@ def started(tmp_path, monkeypatch):
     (tmp_path / "windows.py").touch(0o700)
     (tmp_path / "windows.py").write_bytes(b"#!/bin/sh\r\n")
     runs = []
-    monkeypatch.setattr(own_headless, "run_own_headless", lambda *arguments: runs.append(arguments) or 0)
+    monkeypatch.setattr("tui.cli.own.own.run_own_headless", lambda *arguments: runs.append(arguments) or 0)
     return runs
 
 

@@ -10,7 +10,6 @@ from tests.tui.golden.scenes import RECORDING
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, USAGE
 from tui.cli.setup.screenshots import command
-from tui.tools.screenshots import svg as drawing
 
 pytestmark = pytest.mark.exhaustive
 
@@ -73,7 +72,7 @@ def test_missing_package_is_reported_before_recording(tmp_path: Path, monkeypatc
     def missing(name: str) -> object:
         raise EnvironmentFailed(f"pictures need {name}")
 
-    monkeypatch.setattr(drawing, "require_package", missing)
+    monkeypatch.setattr("tui.cli.setup.screenshots.require_package", missing)
     with pytest.raises(EnvironmentFailed, match="pictures need cairosvg"):
         command.main(["--out", str(tmp_path / "out")], standalone_mode=False)
     assert not (tmp_path / "out").exists()

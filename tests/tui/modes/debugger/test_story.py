@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.tui.running_app import painted, text_of, visible
-from tui.cli import dashboard, run
-from tui.cli.debug import debug
+from tui.cli import run
+from tui.cli.debug import debug, screen
 from tui.modes.debugger.panes.causality import why_entries
 from tui.modes.debugger.view import DebugView
 
@@ -29,8 +29,8 @@ def open_debugger(monkeypatch):
             finished.append(True)
 
         monkeypatch.setattr(debug, "supports_full_screen", lambda: True)
-        monkeypatch.setattr(dashboard, "require_terminal", lambda: None)
-        monkeypatch.setattr(dashboard, "run_app", run_app)
+        monkeypatch.setattr(screen, "require_terminal", lambda: None)
+        monkeypatch.setattr(screen, "run_app", run_app)
         assert run(["debug", *map(str, arguments)]) == 1
         assert finished
 

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 from scenarios.records import RecordsDamaged
-from scenarios.watch import description
 from tests.tui.golden.recorded_runs import initial_incident_view, load_recorded_runs
 from tui.modes.demo.playback import PairPlayback
 from tui.modes.incidents.view import IncidentView
@@ -33,7 +32,9 @@ class Front:
 
 @pytest.fixture
 def front(monkeypatch: pytest.MonkeyPatch) -> Front:
-    monkeypatch.setattr(description, "load_updates", lambda _card, run_dir: load_recorded_runs().news[run_dir.name])
+    monkeypatch.setattr(
+        "tui.modes.demo.playback.load_updates", lambda _card, run_dir: load_recorded_runs().news[run_dir.name]
+    )
     return Front()
 
 

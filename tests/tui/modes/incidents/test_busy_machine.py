@@ -78,7 +78,7 @@ def test_command_line_pair_warns_about_increased_load(
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
         return compute_verdict(incident, stale_lock_run(tmp_path / asked.variant, twice), 1.0)
 
-    monkeypatch.setattr("scenarios.run.runner.run", instead)
+    monkeypatch.setattr("tui.cli.incident.run_in_series.run", instead)
     monkeypatch.setattr("scenarios.run.time_scale.measure_scale", lambda _: wanted)
     assert run(["pair", SLUG, "--scale", "1", "--seed", "7", "--runs", str(tmp_path)]) != 0
     assert (BUSY in capsys.readouterr().err) == (wanted == 4)

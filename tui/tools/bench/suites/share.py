@@ -28,6 +28,9 @@ from tui.tools.bench.report import Progress, Report, Target, table
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import Terminal
 from tui.web.limits import Limits
+lazy from scenarios.drill.engine.factory import load_drill_spec
+lazy from tui.tools.bench.share_viewers import connect_stalled_viewer, connect_viewers
+lazy from tui.tools.bench.team_drill import SEED, build_team_report, measure_team_drill
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(
@@ -118,9 +121,6 @@ def measure(
         raise EnvironmentFailed(
             f"this benchmark needs aiohttp from the 'web' extra: {install_command('web', 'aiohttp')}"
         )
-    from scenarios.drill.engine.factory import load_drill_spec
-    from tui.tools.bench.team_drill import SEED, build_team_report, measure_team_drill
-
     load_drill_spec(incident, SEED)  # rejects an unknown incident before anything is measured
     reports = []
     if part != "drill":
@@ -186,8 +186,6 @@ def _measure_cost(terminal: Terminal, for_s: float) -> Cost:
 
 
 async def _measure_with_viewers(terminal: Terminal, url: str, viewers: int, for_s: float) -> tuple[Cost, Delivery]:
-    from tui.tools.bench.share_viewers import connect_stalled_viewer, connect_viewers
-
     async with AsyncExitStack() as stack:
         async with _reading(terminal):
             stack.enter_context(await asyncio.to_thread(connect_stalled_viewer, url))
