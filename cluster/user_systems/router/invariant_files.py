@@ -9,6 +9,7 @@ import os
 import sys
 import threading
 import traceback
+import weakref
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, redirect_stdout
 from functools import partial
@@ -20,6 +21,7 @@ from cluster.check.states.custom import CustomInvariant, InvariantError, Invaria
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.text.input_files import read_text
+from cluster.user_systems.router.open_files import flush_open_files
 from cluster.user_systems.router.time_limit import TimeLimitExceeded, call_with_limit
 
 FILE_BYTES_MAX: Final = 1024 * 1024
@@ -33,6 +35,7 @@ _REASON_CHARS_MAX = 300
 # A Dask worker runs seeds in several threads, and outlives the sweep.
 _load_lock = threading.Lock()
 _helper_modules: list[str] = []  # which the last files imported from their own directories
+_loaded_files: weakref.WeakSet[_InvariantFile] = weakref.WeakSet()
 
 
 def load_invariants(paths: Sequence[str], nodes: Sequence[NodeId] = ()) -> list[CustomInvariant]:
@@ -52,18 +55,38 @@ def load_invariants(paths: Sequence[str], nodes: Sequence[NodeId] = ()) -> list[
     return list(invariants.values())
 
 
+def flush_invariant_files() -> None:
+    """Flush the files that the invariants have left open. Call it in a process that runs no exit hooks."""
+    for file in list(_loaded_files):
+        file.flush_once()
+
+
+class _AssertRecorder:
+    """What the asserts of one call have done. It is separate, so that the module does not keep its owner alive."""
+
+    def __init__(self) -> None:
+        self.has_asserted = False
+        self.open_messages = 0  # of failed asserts, which have not been evaluated to their end
+
+    def record(self, opened_messages: int, value: object = None) -> object:
+        self.has_asserted = True
+        self.open_messages += opened_messages
+        return value
+
+
 class _InvariantFile:
     def __init__(self, path: str) -> None:
         if not os.path.isfile(path):  # every run reads it again, which a pipe does not allow
             raise UsageError(f"--invariant: {path} is not a file")
         self.path = path
-        self._has_asserted = False
-        self._open_messages = 0  # of failed asserts, which have not been evaluated to their end
+        self._asserts = _AssertRecorder()
         source = read_text(path, FILE_BYTES_MAX)
-        # Since Python 3.15, formatting a traceback warns about a module without a loader.
+        # Formatting a traceback warns about a module without a loader.
         spec = ModuleSpec(_MODULE_NAME, SourceFileLoader(_MODULE_NAME, path))
         module = sys.modules[_MODULE_NAME] = module_from_spec(spec)  # `dataclass` looks a class's module up
-        vars(module).update({"__file__": path, _RECORD_ASSERT: self._record_assert})
+        vars(module).update({"__file__": path, _RECORD_ASSERT: self._asserts.record})
+        self.flush_once = weakref.finalize(self, flush_open_files, module, _is_user_module)  # also runs at exit
+        _loaded_files.add(self)
         try:
             tree = ast.parse(source, path)
             constants = (node.value for node in ast.walk(tree) if isinstance(node, ast.Constant))
@@ -83,16 +106,11 @@ class _InvariantFile:
             raise UsageError(f"{_locate(error, path)}: {_describe_error(error)}") from None
         self.functions = _list_functions(module, path)
 
-    def _record_assert(self, opened_messages: int, value: object = None) -> object:
-        self._has_asserted = True
-        self._open_messages += opened_messages
-        return value
-
     def evaluate(self, name: str, states: States) -> str | None:
         """Call a function, as `CustomInvariant` expects it."""
         path = self.path
-        self._has_asserted = False
-        self._open_messages = 0
+        self._asserts.has_asserted = False
+        self._asserts.open_messages = 0
         try:
             with redirect_stdout(sys.stderr):  # stdout may hold a JSON report
                 result = call_with_limit(partial(self.functions[name], states), CALL_LIMIT_S)
@@ -103,7 +121,7 @@ class _InvariantFile:
         except TimeLimitExceeded as limit:
             raise InvariantTimeout(f"did not return within {limit}; it was at {_locate(limit, path)}") from None
         except (Exception, SystemExit) as error:  # noqa: BLE001 - the user's code can raise anything
-            context = "the assert failed, and its message raised " if self._open_messages else ""
+            context = "the assert failed, and its message raised " if self._asserts.open_messages else ""
             text = f"{_locate(error, path)}: {context}{_describe_error(error)}"
             if isinstance(error, KeyError):
                 key = error.args[0] if error.args and isinstance(error.args[0], str) else None
@@ -116,7 +134,11 @@ class _InvariantFile:
             raise InvariantError(f"it returned a value of type {kind}; return True or False, or use assert")
         if result is False:
             return "it returned False"
-        return None if name in self._asserting and not self._has_asserted else ""
+        return None if name in self._asserting and not self._asserts.has_asserted else ""
+
+
+def _is_user_module(name: str) -> bool:
+    return name == _MODULE_NAME or name in _helper_modules
 
 
 def _only_asserts(function: ast.FunctionDef) -> bool:

@@ -36,6 +36,7 @@ from cluster.runtime.event_loop import loop_factory
 from cluster.telemetry.event_types.traffic import NodeTraffic, TrafficCounted
 from cluster.user_systems.protocol import control
 from cluster.user_systems.protocol.outbox import Outbox
+from cluster.user_systems.router.invariant_files import flush_invariant_files
 from cluster.user_systems.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_DESCRIPTORS_MAX, Handover
 from cluster.user_systems.router.live_clock import LiveClock
 from cluster.user_systems.router.pipes import NodePipes, PipeDescriptors
@@ -77,10 +78,6 @@ class RouterTarget(Protocol):
         """Stop carrying traffic, and close each process's stdin."""
 
 
-class _Stopped(Exception):
-    """Raised in the task group's body to cancel its tasks."""
-
-
 def run_router(spec: control.RouterSpec, create_target: Callable[[Router], RouterTarget]) -> None:
     gc.freeze()
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
@@ -91,15 +88,18 @@ async def _serve(spec: control.RouterSpec, create_target: Callable[[Router], Rou
     try:
         with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as supervisor:
             async with asyncio.TaskGroup() as tasks:
-                await Router(spec, listener, supervisor, tasks, create_target).run()
-                raise _Stopped
+                router = Router(spec, listener, supervisor, tasks, create_target)
+                try:
+                    await router.run()
+                finally:
+                    flush_invariant_files()
+                tasks.cancel()
     except ExceptionGroup as errors:
         error = errors.exceptions[0]
         if isinstance(error, EnvironmentFailed):
             sys.stderr.write(f"{error}\n")
             raise SystemExit(1) from None
-        if not isinstance(error, _Stopped):
-            raise error from None  # the supervisor would not find the error in a group's traceback
+        raise error from None  # the supervisor would not find the error in a group's traceback
 
 
 class Router:
