@@ -57,4 +57,5 @@ class ServerRuntime(NativeRuntime, frozen=True):
         return USE_OWN
 
     def is_dependency(self, path: str) -> bool:
-        return True  # a repro of servers also records the system's files
+        # A repro of servers also records the system's files. Those in /proc describe one process, and have its ID.
+        return not path.startswith("/proc/")
