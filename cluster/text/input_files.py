@@ -34,6 +34,7 @@ from cluster.text.plaintext import GZIP_MAGIC, TextDecodeError, decode_text
 
 RECORDING_MAGIC = b"FAULTLINE-RECORDING "  # defined here to recognize a recording without importing its decoder
 _CHUNK_BYTES = MIB
+_READ_AHEAD_BYTES = 8 * 1024  # each of these bytes lets a gzip bomb expand by `GZIP_RATIO_MAX` more
 _FILE_TYPES = {stat.S_IFDIR: "a directory", stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device"}
 ChunkInspector = Callable[[bytes], None]  # receives each chunk of an input, and may raise to reject it
 
@@ -192,8 +193,15 @@ def _read_chunks(file: BinaryIO | gzip.GzipFile) -> Iterator[bytes]:
             return
 
 
+class _CompressedData(io.BytesIO):
+    """Limits how far `gzip` reads ahead, so that the position tells how much it has decompressed."""
+
+    def read(self, size: int | None = -1, /) -> bytes:
+        return super().read(min(size or 0, _READ_AHEAD_BYTES))
+
+
 def _decompress_chunks(data: bytes, name: str, inspect: ChunkInspector | None) -> Iterator[bytes]:
-    compressed = io.BytesIO(data)
+    compressed = _CompressedData(data)
     with gzip.GzipFile(fileobj=compressed) as file:
         for chunk in _read_chunks(file):
             if file.tell() > max(GZIP_RATIO_EXEMPT_BYTES, GZIP_RATIO_MAX * compressed.tell()):
