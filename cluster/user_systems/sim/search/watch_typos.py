@@ -25,7 +25,10 @@ _MISSING_ATTRIBUTE: Final = re.compile(r"AttributeError: '(\w+)' object has no a
 _MISSING_NAME: Final = re.compile(r"NameError: name '(\w+)' is not defined")
 # With these, a program can create names that its source does not contain.
 _DYNAMIC_WORDS: Final = frozenset(
-    ("setattr", "__setattr__", "__getattr__", "__getattribute__", "__dict__", "vars", "exec", "importlib", "__import__")
+    (
+        *("setattr", "__setattr__", "__getattr__", "__getattribute__", "__dict__", "vars", "exec"),
+        *("importlib", "__import__", "__lazy_modules__"),
+    )
 )
 
 
@@ -75,8 +78,10 @@ def _is_permanent(error: str, source: Sequence[ast.AST]) -> bool:
 
 
 def _may_import_later(node: ast.AST) -> bool:
-    if not isinstance(node, ast.Import | ast.ImportFrom) or not node.col_offset:
+    if not isinstance(node, ast.Import | ast.ImportFrom):
         return False
+    if not node.col_offset and not node.is_lazy:
+        return False  # it has run at startup
     modules = [alias.name for alias in node.names] if isinstance(node, ast.Import) else [node.module or ""]
     return any(module.partition(".")[0] not in sys.stdlib_module_names for module in modules)
 

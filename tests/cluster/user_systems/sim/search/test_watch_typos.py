@@ -34,6 +34,8 @@ def test_name_that_the_program_cannot_create_is_rejected_with_the_other_errors(t
         (LACKS + "'_RaftNode__entries'", ""),
         (LACKS + "'term'", "setattr(node, name, 1)"),
         (LACKS + "'term'", "def later():\n    import election"),
+        (LACKS + "'term'", "lazy import election"),
+        (LACKS + "'term'", "__lazy_modules__ = ['election']"),
         (LACKS + "'term'", "class Leader:\n    term: int"),
         (LACKS + "'term'", "class RaftNode(library.Base): pass"),
         ("AttributeError: 'NoneType' object has no attribute 'term'", ""),
