@@ -1,4 +1,4 @@
-"""Builds the wheel, and installs it with its direct dependencies at their lower bounds. This needs a package index.
+"""Builds the wheel, and installs it with the locked releases of its dependencies. This needs a package index.
 
 All workers of a session share the wheel and the installations, which are kept in the `shared_path` fixture's directory.
 """
@@ -12,34 +12,22 @@ import subprocess
 import sys
 from contextlib import contextmanager
 
-from packaging.requirements import Requirement
-
-from tests.bootstrap.test_locks import CHECKOUT, PROJECT
+from tests.bootstrap.test_locks import CHECKOUT, LOCK, PROJECT
 
 PACKAGES = ("cluster", "scenarios", "tui")
-BASE = PROJECT["project"]["dependencies"]
 EXTRAS = PROJECT["project"]["optional-dependencies"]
-
-
-def pin_lower_bounds(lines):
-    """Turn `name>=1.2,<2` into `name==1.2`."""
-    pins = []
-    for requirement in map(Requirement, lines):
-        (lowest,) = (bound.version for bound in requirement.specifier if bound.operator == ">=")
-        pins.append(f"{requirement.name}=={lowest}")
-    return pins
 
 
 class Installation:
     """A virtual environment in `folder`. Its commands run outside the checkout and cannot import from it."""
 
-    def __init__(self, folder, interpreter=sys.executable):
+    def __init__(self, folder):
         self.folder = folder
         self.python = folder / "venv" / "bin" / "python"
         self.script = self.python.with_name("faultline")
         self.settings = {"XDG_STATE_HOME": str(folder / "state"), "XDG_CONFIG_HOME": str(folder / "config")}
         if not self.python.exists():
-            self.run(interpreter, "-m", "venv", "--without-pip", folder / "venv")
+            self.run(sys.executable, "-m", "venv", "--without-pip", folder / "venv")
 
     def run(self, *command):
         """Run a command that must succeed, and return its standard output."""
@@ -60,15 +48,15 @@ class Installation:
 
 
 @contextmanager
-def _locked_installation(folder, interpreter=sys.executable):
+def _locked_installation(folder):
     folder.mkdir(exist_ok=True)
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        yield Installation(folder, interpreter)
+        yield Installation(folder)
 
 
 def build_wheel(shared_path):
-    """Build the wheel with the lowest allowed build backend, from a copy of the sources. Return its path."""
+    """Build the wheel from a copy of the sources. Return its path."""
     with _locked_installation(shared_path / "wheel") as builder:
         if not any(builder.folder.glob("*.whl")):
             source = builder.folder / "source"
@@ -77,18 +65,20 @@ def build_wheel(shared_path):
                 shutil.copytree(CHECKOUT / package, source / package, ignore=caches, dirs_exist_ok=True)
             for name in ("pyproject.toml", "README.md", "LICENSE", "faultline_start.py"):
                 shutil.copy(CHECKOUT / name, source)
-            builder.pip("install", *pin_lower_bounds(PROJECT["build-system"]["requires"]))
+            builder.pip("install", *PROJECT["build-system"]["requires"])
             builder.pip("wheel", "--no-deps", "--no-build-isolation", source)
         (wheel,) = builder.folder.glob("*.whl")
     return wheel
 
 
-def install_wheel(shared_path, *extras, interpreter=sys.executable):
+def install_wheel(shared_path, *extras):
     """Return the installation of the wheel with `extras`."""
-    folder = shared_path / "-".join(("installed", os.path.basename(interpreter), *extras))
-    with _locked_installation(folder, interpreter) as installation:
+    folder = shared_path / "-".join(("installed", *extras))
+    with _locked_installation(folder) as installation:
         if not installation.script.exists():
             wheel = build_wheel(shared_path)
-            pins = pin_lower_bounds([*BASE, *(line for extra in extras for line in EXTRAS[extra])])
-            installation.pip("install", "--no-compile", f"{wheel}[{','.join(extras)}]" if extras else wheel, *pins)
+            pins = [f"{name}=={package['version']}" for name, package in LOCK.items() if name != "faultline"]
+            (folder / "pins.txt").write_text("\n".join(pins))
+            target = f"{wheel}[{','.join(extras)}]" if extras else wheel
+            installation.pip("install", "--no-compile", "--constraint", "pins.txt", target)
     return installation

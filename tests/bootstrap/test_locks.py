@@ -85,10 +85,16 @@ def test_lock_was_made_from_the_declared_ranges() -> None:
     assert locked == {requirement.name: requirement.specifier for requirement in declared_requirements()}
 
 
-def test_every_dependency_has_a_lower_bound() -> None:
-    assert [
-        one.name for one in declared_requirements() if not any(bound.operator == ">=" for bound in one.specifier)
-    ] == []
+def test_every_lower_bound_is_the_locked_release() -> None:
+    for requirement in (*declared_requirements(), *map(Requirement, PROJECT["dependency-groups"]["dev"])):
+        lower_bounds = [bound.version for bound in requirement.specifier if bound.operator == ">="]
+        assert lower_bounds == [LOCK[requirement.name]["version"]], requirement.name
+
+
+def test_launcher_and_project_require_the_same_python() -> None:
+    version = (CHECKOUT / ".python-version").read_text().strip()
+    assert PROJECT["project"]["requires-python"] == f">={version}"
+    assert set(re.findall(r"\b3\.\d+", (CHECKOUT / "faultline").read_text())) == {version}
 
 
 @pytest.mark.parametrize("name", ["aiomqtt", "amqtt", "textual"])

@@ -1,7 +1,4 @@
-"""The built wheel works with every direct dependency at its declared lower bound. These tests need a package index.
-
-Each bound is installed as an exact pin, so a bound that names no release or conflicts with another also fails.
-"""
+"""The built wheel has every file, and works outside the checkout. These tests need a package index."""
 
 import re
 import shlex
@@ -19,7 +16,7 @@ from tests.cluster.sim.sweep.test_dask_engine import Farm
 from tests.e2e.terminal import Terminal
 from tests.installations import EXTRAS, PACKAGES, build_wheel, install_wheel
 from tests.marks import slow_except
-from tests.programs import needs, require
+from tests.programs import needs
 from tui.cli import LazyCommandGroup
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.processes, pytest.mark.timeout(1_200)]
@@ -33,13 +30,6 @@ def base(shared_path):
 @pytest.fixture
 def full(shared_path):
     return install_wheel(shared_path, *EXTRAS)
-
-
-@pytest.fixture
-def newest_python(shared_path):
-    installation = install_wheel(shared_path, interpreter=require("python3.15"))
-    assert installation.run(installation.python, "--version").startswith("Python 3.15.")
-    return installation
 
 
 def command_lines(group, words=()):
@@ -100,7 +90,7 @@ def test_every_module_can_be_imported(full):
 
 @pytest.mark.processes
 @needs("tmux")
-@pytest.mark.parametrize("fixture", slow_except(["base", "newest_python", "full"], ["newest_python"]))
+@pytest.mark.parametrize("fixture", slow_except(["base", "full"], ["base"]))
 def test_dashboard_draws_and_applies_a_fault(fixture, request, runtime):
     installation = request.getfixturevalue(fixture)
     settings = [f"{name}={value}" for name, value in installation.settings.items()]
