@@ -30,7 +30,7 @@ from tests.costs import Cost
 from tests.groups import Group, Stage, classify
 from tests.tiers import PREFLIGHT, choose_markers, is_default_run
 
-_HOST_CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+_HOST_CORES = os.process_cpu_count() or 1
 # Each worker spends several seconds on collection, so using more cores gains nothing.
 CORES = min(8, _HOST_CORES)
 # The share of the cores that real-time tests may use on average. The rest absorbs their bursts. It also leaves

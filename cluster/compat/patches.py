@@ -108,7 +108,7 @@ def apply(module: ModuleType) -> None:
         setattr(owner, name, OldMember(target))
         owners.add(owner)
         if isinstance(owner, EnumType):
-            owner._member_map_[name] = getattr(owner, target)  # for `Enum["NAME"]`; `_add_alias_` needs Python 3.13
+            owner._member_map_[name] = getattr(owner, target)  # for `Enum["NAME"]`
     for owner in owners:
         _watch_subclasses(owner)
 

@@ -115,7 +115,6 @@ class ProcessOwner:
     async def _wait_for_children(self, timeout_s: float) -> bool:
         """Return whether all children were reaped in time, or died with the zygote."""
         try:
-            # Not `asyncio.timeout`: in a task that was cancelled, it raises `CancelledError` before Python 3.11.3.
             await asyncio.wait_for(self._all_reaped.wait(), timeout_s)
         except TimeoutError:
             return False

@@ -14,14 +14,11 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
-_OPEN_FILES_MIN = 16
 _prestarted_by_module: dict[str, subprocess.Popen[bytes]] = {}
 
 
 def start(module: str) -> None:
     """Start `python -m MODULE` for a later `take`. Ignore a failure: `take` tries again, and raises if that fails."""
-    if 0 < os.sysconf("SC_OPEN_MAX") < _OPEN_FILES_MIN:
-        return  # in Python 3.11.2, a failed start leaks its pipes, and then no module can be imported
     with suppress(OSError):
         _prestarted_by_module[module] = _start_module(module)
         atexit.register(_kill_unclaimed)

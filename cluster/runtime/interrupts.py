@@ -4,7 +4,7 @@ import signal
 import sys
 import threading
 import warnings
-from collections.abc import Coroutine, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 _RESEND_DELAY_S = 0.1  # long enough for the main thread to leave the finalizer
@@ -20,9 +20,7 @@ def resend_discarded_interrupts() -> Iterator[None]:
         if unraisable.exc_type is KeyboardInterrupt:
             threading.Timer(_RESEND_DELAY_S, signal.pthread_kill, (threading.get_ident(), signal.SIGINT)).start()
         # An interrupt can abandon one of those tasks halfway, and its finalizer then complains.
-        elif not (
-            unraisable.exc_type in (RuntimeError, BaseExceptionGroup) and isinstance(unraisable.object, Coroutine)
-        ):
+        elif not _is_from_abandoned_task(unraisable):
             previous_hook(unraisable)
 
     sys.unraisablehook = resend_interrupt
@@ -32,3 +30,9 @@ def resend_discarded_interrupts() -> Iterator[None]:
             yield
     finally:
         sys.unraisablehook = previous_hook
+
+
+def _is_from_abandoned_task(unraisable: sys.UnraisableHookArgs) -> bool:
+    # allow(prose): Python names the finalized object only in this message
+    is_from_coroutine = "<coroutine object" in (unraisable.err_msg or "")
+    return is_from_coroutine and unraisable.exc_type in (RuntimeError, BaseExceptionGroup)

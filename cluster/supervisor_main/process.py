@@ -254,9 +254,7 @@ async def _serve(
             start()
             tasks.create_task(_run_periodic_work(lab, output_files, attach_server))
             reason = await ending
-            raise _LabEnded
-    except* _LabEnded:
-        pass
+            tasks.cancel()
     except* Exception as failures:  # noqa: BLE001 - a bug must still lead to an orderly shutdown, and be reported
         traceback.print_exception(failures)
         reason = f"the supervisor failed: {failures.exceptions[0]}"
@@ -270,10 +268,6 @@ async def _serve(
 def _start_built_in_lab(lab: Lab) -> None:
     lab.start_voters()
     startup.complete(lab)
-
-
-class _LabEnded(Exception):
-    """Raised in the task group's body to cancel its tasks before the shutdown."""
 
 
 def _end_unless_kept(lab: Lab, request_shutdown: Callable[[str], None]) -> bool:

@@ -66,12 +66,10 @@ def parse_toml(text: str) -> dict[str, Any]:
     try:
         document = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        # Before Python 3.14 the position is available only as part of the message.
-        # allow(prose): tomllib gives the position only in its message
-        reason, _, position = str(error).rpartition(" (at ")
-        line, column = map(int, re.findall(r"\d+", position) or (last_statement_line, 0))
+        is_at_end = error.pos >= len(error.doc)
+        line, column = (last_statement_line, 0) if is_at_end else (error.lineno, error.colno)
         hint = look_alike_hint(_blank_free_text(text).split("\n")[line - 1].removesuffix("\r"))
-        raise TomlSyntaxError(line, column, reason, hint) from None
+        raise TomlSyntaxError(line, column, error.msg, hint) from None
     _check_key_lengths(document, "")
     return document
 

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec import inspect as types
 
-_INVALID: Any = object()  # the result of checking a value that cannot be repaired
+_INVALID = sentinel("_INVALID")  # the result of checking a value that cannot be repaired
 _VALUE_CHARS_MAX = 40
 # Schema type -> (the accepted Python types, its description, a placeholder).
 _SCALARS: dict[type[types.Type], tuple[tuple[type, ...], str, object]] = {

@@ -17,12 +17,11 @@ Invariants:
 import asyncio
 import signal
 from collections.abc import Callable, Mapping
-from types import MappingProxyType
 from typing import Any
 
 from scenarios.process_messages import Arm
 
-NO_FIELDS: Mapping[str, Any] = MappingProxyType({})  # the default for a hit that has no fields
+NO_FIELDS: Mapping[str, Any] = frozendict()  # the default for a hit that has no fields
 # The longest time that `Arm.block_earlier_hits` makes a task wait. A timeout is traced as `failpoint.gave_up`.
 HOLD_MAX_S = 20.0
 _SIGNAL_BY_ACTION = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}

@@ -63,10 +63,6 @@ def run(payload: bytes) -> None:
         runner.run(_run_process(start))
 
 
-class _RunEnded(Exception):
-    """Raised in the process's task group to cancel all of its tasks when the run ends."""
-
-
 async def _run_process(config: ProcessConfig) -> None:
     app = importlib.import_module(qualify_process_module(config.app))
     connection = _RunnerConnection()
@@ -76,13 +72,11 @@ async def _run_process(config: ProcessConfig) -> None:
         async with asyncio.TaskGroup() as tasks:
             process = Process(config, connection, tasks)
             connection.attach(process)
-            tasks.create_task(_raise_when_run_ends(connection))
+            tasks.create_task(_cancel_when_run_ends(connection, tasks))
             await app.main(process)
             if not process.is_ready and directory_of(app.__name__) is not None:
                 raise UsageError("main() returned without awaiting process.wait_for_start() or process.serve_forever()")
             process.send_to_runner(Done(config.name))
-    except* _RunEnded:
-        pass
     except* Exception as failures:  # noqa: BLE001 - logged, and the process exits as crashed
         traceback.print_exception(failures)
         print(_describe_crash(failures, app), file=sys.stderr)  # noqa: T201 - standard error is this process's log
@@ -107,9 +101,9 @@ def _describe_crash(failure: BaseException, process_module: ModuleType) -> str:
     return f"{where}: {error_summary(error)}"
 
 
-async def _raise_when_run_ends(connection: _RunnerConnection) -> None:
+async def _cancel_when_run_ends(connection: _RunnerConnection, tasks: asyncio.TaskGroup) -> None:
     await connection.run_ended.wait()
-    raise _RunEnded
+    tasks.cancel()
 
 
 class Process:

@@ -104,7 +104,8 @@ class _PackFinder:
         directory = _directory_by_package[package]
         file = module_file(directory, ".".join(parts[2:] or ["__init__"]))
         if file is not None:
-            return spec_from_file_location(name, file, loader=_PackLoader(name, file, package))
+            loader = _PackLoader(name, file, package)
+            return spec_from_file_location(name, file, loader=loader)  # type: ignore[arg-type]  # stub wants load_module
         if not os.path.isdir(folder := directory.joinpath(*parts[2:])):
             return None
         spec = ModuleSpec(name, None, is_package=True)

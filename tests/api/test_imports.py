@@ -15,12 +15,17 @@ pytestmark = pytest.mark.exhaustive
 COMPARE_STATE = """
     import asyncio, atexit, gc, json, logging, os, random, signal, sys, threading, warnings
 
+    def new_closed_loop():
+        loop = asyncio.new_event_loop()
+        loop.close()
+        return loop
+
     def snapshot():
         return {
             "path": list(sys.path),
             "gc": (gc.isenabled(), gc.get_threshold(), gc.get_freeze_count()),
             "signals": [signal.getsignal(number) for number in signal.valid_signals()],
-            "policy": asyncio.get_event_loop_policy(),
+            "loop": type(new_closed_loop()),
             "environment": dict(os.environ),
             "warnings": list(warnings.filters),
             "hooks": (sys.excepthook, sys.stdout, sys.stderr, sys.getrecursionlimit(), list(logging.root.handlers)),
@@ -47,7 +52,7 @@ def test_import_loads_no_ui_and_changes_no_global_state(project):
     project.write("state.py", COMPARE_STATE)
     imported, used, planted = map(json.loads, project.run("state.py").splitlines())
     assert imported[0] == []
-    assert set(imported[1]) - {"__future__"} == {"faultline"}
+    assert set(imported[1]) == {"faultline"}
     assert used[0] == []
     assert not {"cluster", "tui", "textual", "rich", "click", "scenarios", "pytest", "uvloop"} & set(used[1])
     assert "gc" in planted[0]
@@ -55,7 +60,7 @@ def test_import_loads_no_ui_and_changes_no_global_state(project):
 
 def test_names_are_the_same_for_type_checkers_at_run_time_and_in_the_manual():
     tree = ast.parse(Path(faultline.__file__).read_text())
-    typed = {node.asname for node in ast.walk(tree) if isinstance(node, ast.alias) and node.asname}
+    typed = {node.name for node in ast.walk(tree) if isinstance(node, ast.alias)}
     assert typed == set(faultline.__all__) <= set(dir(faultline))
     manual = (CHECKOUT / "docs/guides/python-api.md").read_text()
     assert [name for name in typed if f"`{name}`" not in manual and f"faultline.{name}" not in manual] == []

@@ -1,7 +1,5 @@
-"""Only `cluster/runtime/platform/` depends on the platform, and the source avoids the known bugs of Python 3.11.2."""
+"""Only `cluster/runtime/platform/` depends on the platform."""
 
-import ast
-import re
 import subprocess
 import sys
 from pathlib import Path
@@ -63,42 +61,6 @@ def test_planted_dependency_is_caught(code: str) -> None:
 @pytest.mark.parametrize("code", PORTABLE)
 def test_portable_code_is_accepted(code: str) -> None:
     assert platform_dependencies(Source.of("cluster/portable.py", code)) == []
-
-
-def raises_in_star_handler(tree: ast.AST) -> bool:
-    handlers = [handler for node in ast.walk(tree) if isinstance(node, ast.TryStar) for handler in node.handlers]
-    return any(isinstance(node, ast.Raise) and node.exc for handler in handlers for node in ast.walk(handler))
-
-
-@pytest.mark.preflight
-@pytest.mark.exhaustive
-def test_no_star_handler_raises_a_new_exception() -> None:
-    """Python 3.11.2, which Debian 12 ships, wraps that exception in a group, so a caller's `except` misses it."""
-    assert raises_in_star_handler(ast.parse("try: pass\nexcept* OSError: raise SystemExit"))
-    assert [
-        source.path
-        for source in sources(*PRODUCT)
-        if source.mentions("except*") and raises_in_star_handler(source.tree)
-    ] == []
-
-
-def has_plain_possessive_group(line: str) -> bool:
-    opened = []
-    for token in re.findall(r"\\.|\(\?>|\(|\)[*+?]\+|\)", line):
-        if token.startswith("("):
-            opened.append(token)
-        elif token.startswith(")") and opened and opened.pop() == "(" and token != ")":
-            return True
-    return False
-
-
-@pytest.mark.preflight
-@pytest.mark.exhaustive
-def test_possessive_groups_are_atomic() -> None:
-    """In Python 3.11.2, `(?:a(?!b))*+` consumes text even from `ab`. The equivalent `(?>a(?!b))*+` does not."""
-    assert has_plain_possessive_group("(?:a(?>b))*+")
-    lines = [line for source in sources(*PRODUCT) for line in source.text.splitlines() if "+" in line]
-    assert [line for line in lines if has_plain_possessive_group(line)] == []
 
 
 @pytest.mark.slow

@@ -101,6 +101,7 @@ def _remove_linux_names():
             delattr(module, name)
         if hasattr(module, "__all__"):
             module.__all__ = [name for name in module.__all__ if name not in removed]
+    os.process_cpu_count = os.cpu_count  # as `os` defines it where there is no CPU affinity
 
 
 # ---- paths and addresses --------------------------------------------------------------------------------------------

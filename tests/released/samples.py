@@ -37,6 +37,5 @@ def copied(sample, folder):
 def unpacked(name, folder, release=FIRST):
     """Unpack an archive of a release into a folder and return the folder."""
     with tarfile.open(release / name) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # added in Python 3.11.4
-        archive.extractall(folder)  # noqa: S202 - our own archive
+        archive.extractall(folder, filter="data")
     return folder

@@ -37,7 +37,7 @@ async def port(server: embedded.Server) -> AsyncIterator[RedisClient]:
 
 @pytest.fixture(autouse=True)
 def _databases_end(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Close the databases that a test opened. Services never close theirs, and Python 3.13 warns about that."""
+    """Close the databases that a test opened. Services never close theirs, and Python warns about that."""
     opened: list[sqlite3.Connection] = []
     connect = sqlite3.connect
 

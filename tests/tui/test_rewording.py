@@ -120,8 +120,7 @@ def test_released_run_keeps_its_verdict_and_styles_after_rewording(
     archive, side, verdict, count, tmp_path, monkeypatch
 ):
     with tarfile.open(archive) as files:
-        files.extraction_filter = getattr(tarfile, "data_filter", None)  # added in Python 3.11.4
-        files.extractall(tmp_path)  # noqa: S202 - our own archive
+        files.extractall(tmp_path, filter="data")
     run_dir = tmp_path / f"run-{side}"
     before = apply_updates(RunView(), load_updates(load_incident(SLUG).spec, run_dir))
     reword_verdict(run_dir)

@@ -174,12 +174,9 @@ def decode_values(text: str, skipped: SkipReasons, offset: int = 0, line_number:
 
 def _build_syntax_error(text: str, offset: int, line_number: int, error: json.JSONDecodeError) -> Malformed:
     """Describe a JSON syntax error. A missing token is reported on the line of the token before it."""
-    # Python 3.13 points at a trailing comma; earlier versions point at the next token.
-    comma = text.rfind(",", offset, error.pos + 1)
-    closed = _TRAILING_COMMA.match(text, comma) if comma >= 0 else None
-    if closed is not None and closed.end() > error.pos:
+    if closed := _TRAILING_COMMA.match(text, error.pos):
         return Malformed(
-            line_number + text.count("\n", offset, comma), f"invalid JSON: trailing comma before {closed[1]}"
+            line_number + text.count("\n", offset, error.pos), f"invalid JSON: trailing comma before {closed[1]}"
         )
     error_offset = len(text[offset : error.pos].rstrip())
     found = _UNEXPECTED_WORD.match(text, error.pos)

@@ -23,7 +23,7 @@ def is_x86_64_linux() -> bool:
 
 def usable_core_count() -> int:
     """Return the number of cores that this process may run on. macOS has no CPU affinity, so there all count."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return os.process_cpu_count() or 1
 
 
 def cpu_model() -> str:

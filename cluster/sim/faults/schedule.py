@@ -10,7 +10,6 @@ Invariants:
 
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
-from types import MappingProxyType
 
 from cluster.commands import Command, parse, parse_script
 from cluster.commands.quantities import format_exact_duration
@@ -239,7 +238,7 @@ def _generate_membership_changes(generator: _FaultGenerator) -> FaultSequence:
 
 
 # The kinds whose commands do not have the form `loss LINKS 20%`.
-FAULT_SEQUENCES: Mapping[str, Callable[[_FaultGenerator], FaultSequence]] = MappingProxyType(
+FAULT_SEQUENCES: Mapping[str, Callable[[_FaultGenerator], FaultSequence]] = frozendict(
     {
         "crash": _generate_crash,
         "cut": _generate_partition,

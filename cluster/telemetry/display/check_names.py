@@ -1,12 +1,11 @@
 """Display names for checks and invariants. Events, JSON reports and repro files keep the stored names."""
 
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import Final
 
 NO_CRASHES: Final = "no crashes"  # violated if a server crashes
 # Stored name -> display name. A name that is not listed, such as "election safety", is shown as it is.
-DISPLAY_NAMES: Final[Mapping[str, str]] = MappingProxyType(
+DISPLAY_NAMES: Final[Mapping[str, str]] = frozendict(
     {
         # Checked against what clients saw.
         "acked": "write durability",

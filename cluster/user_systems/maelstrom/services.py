@@ -12,7 +12,7 @@ from cluster.user_systems.protocol.message import Body, canonical_json, quote_va
 # A read from `SeqKv` sees one of this many most recent states, which bounds how stale it can be.
 SEQ_KV_STATES: Final = 32
 
-_ABSENT: Final = object()
+_ABSENT = sentinel("_ABSENT")
 _CANNOT_CREATE: Final = error_body(
     ErrorCode.KEY_DOES_NOT_EXIST, "key does not exist, and lww-kv ignores create_if_not_exists"
 )

@@ -75,7 +75,7 @@ def _move_anchor(pattern: str) -> str:
 
 
 def _scan(compiled: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
-    """Replace `finditer`, which in Python 3.11.2 ignores signals while it tries a pattern such as `.*x`."""
+    """Replace `finditer`, which ignores signals for seconds while it tries a pattern such as `[a-z]+x`."""
     position = 0
     while position <= len(text):
         if found := compiled.match(text, position):

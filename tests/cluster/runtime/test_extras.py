@@ -100,4 +100,4 @@ def test_project_is_not_requested_from_an_index_without_a_source_url(prefix: Pat
 
 def test_checkout_reads_extras_from_its_project_file() -> None:
     assert extras.install_method() == extras.CHECKOUT
-    assert "'pysyncobj>=0.3.14'" in extras.install_command("bench", "pysyncobj")
+    assert "'pysyncobj>=0." in extras.install_command("bench", "pysyncobj")

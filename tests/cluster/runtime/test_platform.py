@@ -67,7 +67,7 @@ def files_of(name):
 
 def test_import_loads_no_heavy_or_posix_only_module():
     code = (
-        "import pathlib, sys; sys.modules.pop('fcntl', None); "  # since Python 3.14, pathlib tries to import it
+        "import pathlib, sys; sys.modules.pop('fcntl', None); "  # pathlib tries to import it
         "from cluster.runtime.platform import "
         "clipboard, files, marks, named_sockets, processes, socket_owners, sockets, system; "
         "print({'asyncio', 'ctypes', 'psutil', 'fcntl', 'resource'} & set(sys.modules))"

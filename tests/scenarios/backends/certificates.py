@@ -17,7 +17,8 @@ def certificates(folder: Path) -> dict[str, str]:
         subprocess.run([openssl, *words], cwd=folder, check=True, capture_output=True, timeout=30)
 
     new_key = ("-newkey", "rsa:2048", "-nodes")
-    made("req", "-x509", *new_key, "-days", "2", "-subj", "/CN=authority", "-keyout", "ca.key", "-out", "ca.pem")
+    authority = ("-subj", "/CN=authority", "-addext", "keyUsage=critical,keyCertSign")  # Python requires the key usage
+    made("req", "-x509", *new_key, "-days", "2", *authority, "-keyout", "ca.key", "-out", "ca.pem")
     (folder / "names").write_text("subjectAltName=DNS:localhost\n", encoding="utf-8")
     for name, names in (("localhost", ("-extfile", "names")), ("client", ())):
         made("req", *new_key, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.csr")

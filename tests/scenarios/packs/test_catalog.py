@@ -128,12 +128,14 @@ def test_packs_with_equal_module_names_import_their_own_siblings(tmp_path):
     assert not list(tmp_path.rglob("__pycache__"))
 
 
-def test_sibling_packages_and_standard_library_names(tmp_path):
+@pytest.mark.parametrize("keyword", ["", "lazy "])
+def test_sibling_packages_and_standard_library_names(tmp_path, keyword):
     pack = write_minimal(tmp_path / "a")
     (pack / "lib").mkdir()
-    (pack / "lib/pool.py").write_text("from names import EVENT")
+    (pack / "lib/pool.py").write_text(f"{keyword}from names import EVENT")
     (pack / "queue.py").write_text("OURS = True")
-    (pack / "app.py").write_text("import lib.pool, queue, json\nfrom lib import pool\nfrom . import names")
+    imports = ["import lib.pool, queue, json", "from lib import pool", "from . import names"]
+    (pack / "app.py").write_text("\n".join(keyword + line for line in imports))
     app = import_pack_module(pack, "app")
     assert app.lib.pool is app.pool
     assert (app.pool.EVENT, app.names.EVENT, app.queue.OURS, app.json) == ("tiny.ran", "tiny.ran", True, json)

@@ -54,7 +54,9 @@ SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incid
 SLUG_ARGUMENT = click.argument(
     "slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug, shell_complete=complete_incident
 )
-JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+JSON_OPTION: Callable[[Callable[..., Any]], Callable[..., Any]] = click.option(
+    "--json", "as_json", is_flag=True, help="Print the result as JSON."
+)
 _RUNS_HELP = (
     "Directory for run records. When it exceeds 200 runs or 1 GiB, the oldest runs that are not in use are deleted."
 )

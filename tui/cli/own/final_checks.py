@@ -44,8 +44,7 @@ async def run_final_checks(session: Session, store: Store) -> bool:
         async with asyncio.TaskGroup() as tasks:
             waits = [tasks.create_task(_finish(session, store)), tasks.create_task(interrupt.wait())]
             await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
-            for task in waits:
-                task.cancel()
+            tasks.cancel()
     except* FaultlineError as errors:
         error = innermost_error(errors)
     else:

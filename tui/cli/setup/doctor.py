@@ -72,9 +72,6 @@ class Finding(msgspec.Struct, frozen=True):
 
 def _check_python() -> Finding:
     detail = f"{platform.python_implementation()} {platform.python_version()} ({sys.executable})"
-    is_supported = sys.version_info >= (3, 11)
-    if not is_supported:
-        return Finding("python", "missing", detail, "install Python 3.11 or newer")
     obstacle = _explain_shim_failure()
     return Finding("python", "note" if obstacle else "ok", detail, obstacle)
 

@@ -78,8 +78,7 @@ async def serve_shells(run_dir: Path, seed: int | None, operations: Operations) 
 
     async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writers.add(writer)
-        # ValueError is an overlong line. Python 3.11 prints a traceback if a connection's task is cancelled.
-        with suppress(OSError, ValueError, asyncio.CancelledError):
+        with suppress(OSError, ValueError):  # ValueError is an overlong line
             if line := await reader.readline():
                 words = line.decode(errors="replace").removesuffix("\n").split("\0")
                 try:

@@ -1,6 +1,5 @@
 """Describes how an editor applied a remote deletion, in excerpts short enough for the incident's picture. No I/O."""
 
-from os.path import commonprefix
 from typing import Any
 
 from scenarios.incidents.convergence.ot_divergence.operation import Operation, apply
@@ -21,8 +20,7 @@ def describe_deletion(server_text: str, sent: Operation, local_text: str, applie
     if intended is None or actual is None:
         return None
     shift = len(local_text) - len(server_text)
-    unchanged = commonprefix([server_text, local_text])  # noqa: RUF071 - these are texts, not paths
-    typed_at = _find_word_start(local_text, len(unchanged))
+    typed_at = _find_word_start(local_text, _find_first_difference(server_text, local_text))
     # Every excerpt begins at the same word, no later than the one that an untransformed deletion hits.
     extra_context = max(0, _CONTEXT_CHARS_MIN - shift)
     start = _find_word_start(local_text, max(0, intended.start - extra_context))
@@ -57,6 +55,11 @@ def _find_deletion(operation: Operation) -> slice | None:
             return slice(offset, offset - part)
         offset += part
     return None
+
+
+def _find_first_difference(first: str, second: str) -> int:
+    length = min(len(first), len(second))
+    return next((index for index in range(length) if first[index] != second[index]), length)
 
 
 def _find_word_start(text: str, position: int) -> int:

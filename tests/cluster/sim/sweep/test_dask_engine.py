@@ -1,5 +1,6 @@
 """A sweep on a real Dask scheduler gives the same results as a local one, even if a worker dies."""
 
+import importlib.util
 import os
 import queue
 import re
@@ -185,5 +186,8 @@ def test_missing_scheduler_is_reported(monkeypatch: pytest.MonkeyPatch, refused_
 
 def test_missing_package_error_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "distributed", None)
+    spec = importlib.util.find_spec(cluster_engine.__module__)
+    fresh = importlib.util.module_from_spec(spec)  # whose lazy import is still unresolved
+    spec.loader.exec_module(fresh)
     with pytest.raises(EnvironmentFailed, match="'sweep' extra"):
-        sweep(SMALL, 0, 3, cluster_engine("dask://127.0.0.1:8786"))
+        sweep(SMALL, 0, 3, fresh.cluster_engine("dask://127.0.0.1:8786"))

@@ -67,11 +67,6 @@ def test_only_several_small_files_go_to_workers(monkeypatch, paths):
         assert result_of(paths[0]) == os.getpid()
 
 
-def test_cores_are_counted_without_cpu_affinity(monkeypatch):
-    monkeypatch.delattr(os, "sched_getaffinity", raising=False)
-    assert usable_core_count() == os.cpu_count()
-
-
 @pytest.mark.skipif(usable_core_count() < 2, reason="needs two cores")
 @pytest.mark.parametrize(
     ("target", "signum", "code"),

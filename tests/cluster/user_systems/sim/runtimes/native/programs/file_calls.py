@@ -8,8 +8,21 @@ import sys
 import threading
 import time
 
-libc = ctypes.CDLL(None)
+libc = ctypes.CDLL(None, use_errno=True)
 libc.mmap.restype = ctypes.c_void_p
+# A Python that was built for an old C library has neither these flags nor `pwritev2`.
+RWF_DSYNC = 2
+RWF_APPEND = 16
+PWRITEV2 = 328  # the system call's number on x86-64
+
+
+def pwritev(fd, buffers, offset, flags=0):
+    data = b"".join(buffers)
+    vector = (ctypes.c_char_p * 2)(data, len(data))  # a `struct iovec`
+    written = libc.syscall(PWRITEV2, fd, vector, ctypes.c_long(1), ctypes.c_long(offset), ctypes.c_long(0), flags)
+    if written < 0:
+        raise OSError(ctypes.get_errno(), "pwritev2")
+    return written
 
 
 def create(path, flags=0):
