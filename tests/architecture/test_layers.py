@@ -72,7 +72,8 @@ def lint(tree: Path, *options: str) -> str:
 
 
 def is_broken(contract: str, output: str) -> bool:
-    return f"{CONTRACTS[contract]['name']} BROKEN" in output.splitlines()
+    heading = f"{CONTRACTS[contract]['name']} BROKEN"
+    return any(line.startswith(heading) for line in output.splitlines())  # a count of warnings can follow
 
 
 @pytest.fixture(scope="module")
