@@ -1,7 +1,6 @@
 // A threaded broadcast node for the simulation benchmark. It forwards each client's value to all nodes, and resends
 // the unacknowledged ones twice a second. It parses only the compact JSON that the benchmark sends.
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,7 +59,7 @@ static void handle(const char *line) {
     }
 }
 
-static void *retry(void *unused) {
+static void *retry(void *) {
     while (usleep(RETRY_US) == 0) {
         pthread_mutex_lock(&lock);
         for (int peer = 0; peer < NODES; peer++) {
@@ -70,13 +69,13 @@ static void *retry(void *unused) {
         }
         pthread_mutex_unlock(&lock);
     }
-    return unused;
+    return nullptr;
 }
 
-int main(void) {
-    setvbuf(stdout, NULL, _IOLBF, 0);
+int main() {
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     pthread_t thread;
-    pthread_create(&thread, NULL, retry, NULL);
+    pthread_create(&thread, nullptr, retry, nullptr);
     for (char line[4096]; fgets(line, sizeof line, stdin);) {
         pthread_mutex_lock(&lock);
         handle(line);

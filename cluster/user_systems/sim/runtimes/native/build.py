@@ -24,9 +24,10 @@ from cluster.user_systems.sim.runtimes.native.settings import (
 from cluster.user_systems.sim.runtimes.toolchain import capture_output, create_build_cache
 
 SOURCE_DIR: Final = Path(__file__).parent
+_C_STANDARD: Final = "-std=gnu23"
+_COMPILER_REQUIREMENT: Final = "GCC 14, Clang 19 or later"  # GCC 13 lacks that option, and Clang 18 lacks `constexpr`
 # Distributions turn on protections that need a C library, or its thread-local storage.
 _C_FLAGS: Final = (
-    "-std=gnu11",
     "-O1",
     "-D_GNU_SOURCE",
     "-U_FORTIFY_SOURCE",
@@ -47,7 +48,7 @@ def find_build() -> Build:
     if not is_x86_64_linux():
         raise EnvironmentFailed(f"the native runtime needs x86-64 Linux, not {describe_system()}")
     sources = b"".join(path.read_bytes() for path in sorted(SOURCE_DIR.rglob("*.[ch]")))
-    digest = hashlib.sha256(sources + repr((_C_FLAGS, _LINK_FLAGS, HOST_FILES)).encode()).hexdigest()
+    digest = hashlib.sha256(sources + repr((_C_STANDARD, _C_FLAGS, _LINK_FLAGS, HOST_FILES)).encode()).hexdigest()
     directory = create_build_cache("runtime") / digest[:16]
     if not (directory / RUNTIME_FILE).exists():
         _install(directory)
@@ -71,12 +72,34 @@ def explain_memory_limit() -> str:
     return limits and f"{limits}, but the simulator reserves {_RESERVED_GIB} GiB of address space beside each program"
 
 
+def _find_compiler() -> str:
+    """Return the first compiler on PATH that supports C23."""
+    installed = [path for name in ("cc", "gcc", "clang") if (path := shutil.which(name))]
+    if not installed:
+        raise EnvironmentFailed(f"the native runtime needs a C compiler; install {_COMPILER_REQUIREMENT}")
+    # A compiler that fails for another reason is chosen too, so that its own error is reported.
+    for compiler in installed:
+        if not _is_too_old(compiler):
+            return compiler
+    raise EnvironmentFailed(
+        f"the native runtime needs C23, which {installed[0]} does not support; "
+        f"put {_COMPILER_REQUIREMENT} on PATH as cc"
+    )
+
+
+def _is_too_old(compiler: str) -> bool:
+    """Return whether a compiler works, but rejects C23."""
+    check = [compiler, "-fsyntax-only", "-x", "c", "/dev/null"]
+    status, _, _ = capture_output([*check, _C_STANDARD, "-include", str(SOURCE_DIR / "c23_probe.h")])
+    if status == 0:
+        return False
+    status, _, _ = capture_output(check)
+    return status == 0
+
+
 def run_compiler(directory: Path, arguments: list[str]) -> None:
-    compiler = next(filter(shutil.which, ("cc", "gcc", "clang")), None)
-    if compiler is None:
-        raise EnvironmentFailed("the native runtime needs a C compiler, such as gcc")
     variables = {"TMPDIR": str(directory), "LC_ALL": "C"}
-    status, _, errors = capture_output([compiler, *arguments], str(directory), variables)
+    status, _, errors = capture_output([_find_compiler(), _C_STANDARD, *arguments], str(directory), variables)
     if status != 0:
         lines = errors.splitlines() or [f"exit code {status}"]
         reason = next((line for line in lines if "error" in line), lines[-1]).removeprefix(f"{SOURCE_DIR}/")

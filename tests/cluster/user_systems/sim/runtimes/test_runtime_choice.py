@@ -9,7 +9,7 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.user_systems.sim.runtimes.choice import choose_runtime
-from cluster.user_systems.sim.runtimes.native.build import find_build
+from cluster.user_systems.sim.runtimes.native.build import compile_runtime, find_build
 from tests.cluster.user_systems.sim.programs import run
 from tests.e2e.cli_process import environment
 from tests.marks import slow_except
@@ -68,17 +68,27 @@ def test_go_source_is_built_for_the_host_on_request(tmp_path):
     assert (at_ms // 1_000, line) == (60, "late")
 
 
-# Name -> the forbidden system call, and the reason. Without a call, the compiler is missing.
+# Name -> the forbidden system call, and the reason. Without a call, the obstacle is the compiler.
 OBSTACLES = {
     "container": (("135", str(0x40000)), "forbids turning off ASLR"),  # personality(ADDR_NO_RANDOMIZE), as in Docker
     "old kernel": (("157", "59"), "no Syscall User Dispatch"),  # prctl
-    "no compiler": ((), "needs a C compiler"),
+    "no compiler": ((), "needs a C compiler; install GCC 14"),
+    "old compiler": ((), "/cc does not support; put GCC 14, Clang 19 or later on PATH as cc"),
 }
+OLD_COMPILER = '#!/bin/sh\ncase "$*" in *-std=gnu23*) echo "error: unrecognized option" >&2; exit 1 ;; esac\n'
 EXPLAIN = "from cluster.user_systems.sim.runtimes.native.build import explain_unavailable; print(explain_unavailable())"
 
 
-def prepare_python(tmp_path, forbidden):
+def install_compiler(path, script):
+    path.write_text(script)
+    path.chmod(0o700)
+
+
+def prepare_python(tmp_path, obstacle):
     """Return the command and the environment of a Python process that cannot use the native runtime."""
+    forbidden, _ = OBSTACLES[obstacle]
+    if obstacle == "old compiler":
+        install_compiler(tmp_path / "cc", OLD_COMPILER)
     variables = environment(tmp_path)
     command = [sys.executable]
     if forbidden:
@@ -91,15 +101,15 @@ def prepare_python(tmp_path, forbidden):
 
 @pytest.mark.parametrize("obstacle", OBSTACLES)
 def test_unavailable_runtime_has_its_reason(tmp_path, obstacle):
-    forbidden, reason = OBSTACLES[obstacle]
-    python, variables = prepare_python(tmp_path, forbidden)
+    _, reason = OBSTACLES[obstacle]
+    python, variables = prepare_python(tmp_path, obstacle)
     assert reason in subprocess.check_output([*python, "-c", EXPLAIN], cwd=tmp_path, env=variables, text=True)
 
 
-@pytest.mark.parametrize("obstacle", slow_except(OBSTACLES, ["container"]))
+@pytest.mark.parametrize("obstacle", slow_except(OBSTACLES, ["container", "old compiler"]))
 def test_sim_and_doctor_give_the_reason_and_point_to_own(tmp_path, obstacle):
-    forbidden, reason = OBSTACLES[obstacle]
-    python, variables = prepare_python(tmp_path, forbidden)
+    _, reason = OBSTACLES[obstacle]
+    python, variables = prepare_python(tmp_path, obstacle)
     command = [*python, "-m", "tui"]
     sim, doctor = (
         subprocess.run([*command, *words], cwd=tmp_path, env=variables, capture_output=True, text=True, check=False)
@@ -109,6 +119,14 @@ def test_sim_and_doctor_give_the_reason_and_point_to_own(tmp_path, obstacle):
     assert (sim.returncode, reason in line, line.endswith("faultline own")) == (2, True, True)
     (finding,) = (each for each in json.loads(doctor.stdout) if each["what"] == "native sim")
     assert (finding["state"], reason in finding["detail"], "own" in finding["remedy"]) == ("note", True, True)
+
+
+def test_old_compiler_is_passed_over_and_a_broken_one_is_quoted(tmp_path, monkeypatch):
+    install_compiler(tmp_path / "cc", OLD_COMPILER)
+    install_compiler(tmp_path / "clang", "#!/bin/sh\necho 'error: cannot execute cc1' >&2; exit 1\n")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(EnvironmentFailed, match="the C compiler failed: error: cannot execute cc1"):
+        compile_runtime(tmp_path)
 
 
 def test_other_architecture_is_named(monkeypatch):

@@ -126,7 +126,7 @@ bool is_address_taken(const Socket *socket, Address address) {
 }
 
 // Each node has its own range of ephemeral ports, so that the others can tell it from its peers.
-int allocate_port(void) {
+int allocate_port() {
     for (int attempt = 0; attempt < settings->port_count; attempt++) {
         // After a restart, the peers may still have connections from the previous ports.
         int port = settings->first_port + (settings->first_id + node->allocated_ports++) % settings->port_count;

@@ -1,37 +1,37 @@
 // The table that classifies every system call as emulated, harmless or unsupported. No call bypasses it.
 #include "runtime.h"
 
-static long succeed(void) {
+static long succeed() {
     return 0;
 }
 
-static long fail_as_missing(void) {
+static long fail_as_missing() {
     return -ENOSYS;
 }
 
 // The simulator names the call in its report, and does not blame a program that has no fallback.
-static long report_missing(void) {
+static long report_missing() {
     const Call *call = &node->thread->call;
     report("\"type\":\"missing\",\"call\":\"%s\",\"number\":%ld", current_call_name(), call->number);
     return -ENOSYS;
 }
 
-static long refuse_call(void) {
+static long refuse_call() {
     refuse("the system call %s", current_call_name());
 }
 
-_Noreturn void refuse_option(long option) {
+[[noreturn]] void refuse_option(long option) {
     refuse("the system call %s with the option %ld", current_call_name(), option);
 }
 
-#define RULE(call, handler, arguments, operation) [SYS_##call] = {#call, (void (*)(void))handler, arguments, operation}
-#define EMULATED(call) RULE(call, emulate_##call, "", NULL)
-#define EMULATED_BY(call, handler) RULE(call, handler, "", NULL)
-#define WITH_PATHS(call, arguments, handler) RULE(call, handler, arguments, NULL)
+#define RULE(call, handler, arguments, operation) [SYS_##call] = {#call, (void (*)())handler, arguments, operation}
+#define EMULATED(call) RULE(call, emulate_##call, "", nullptr)
+#define EMULATED_BY(call, handler) RULE(call, handler, "", nullptr)
+#define WITH_PATHS(call, arguments, handler) RULE(call, handler, arguments, nullptr)
 #define CHANGES(call, arguments, operation) RULE(call, change_files, arguments, operation)
-#define HARMLESS(call) RULE(call, forward_call, "", NULL)
-#define OPTIONAL(call) RULE(call, report_missing, "", NULL)
-#define UNSUPPORTED(call) RULE(call, refuse_call, "", NULL)
+#define HARMLESS(call) RULE(call, forward_call, "", nullptr)
+#define OPTIONAL(call) RULE(call, report_missing, "", nullptr)
+#define UNSUPPORTED(call) RULE(call, refuse_call, "", nullptr)
 
 // clang-format off
 static const CallRule RULES[] = {
@@ -184,9 +184,9 @@ static const CallRule RULES[] = {
 // clang-format on
 
 // The table ends with Linux 5.11, the version that the simulated host reports. Any later call is optional.
-static const CallRule NEWER_CALL = {"", (void (*)(void))report_missing, "", NULL};
+static const CallRule NEWER_CALL = {"", (void (*)())report_missing, "", nullptr};
 
-const char *current_call_name(void) {
+const char *current_call_name() {
     return node->thread->call.rule ? node->thread->call.rule->name : "";
 }
 
@@ -196,12 +196,12 @@ long forward(const Call *call) {
 }
 
 // Pass the current call to the kernel.
-long forward_call(void) {
+long forward_call() {
     return forward(&node->thread->call);
 }
 
 // Forward a call that can end another thread's wait for a descriptor.
-long forward_and_wake(void) {
+long forward_and_wake() {
     long result = forward_call();
     if (result >= 0) wake_io_waiters();
     return result;

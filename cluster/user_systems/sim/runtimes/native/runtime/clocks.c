@@ -2,7 +2,7 @@
 #include "runtime.h"
 
 // Programs pass the largest time for "forever". Later times than this, in the year 2096, could overflow a sum.
-#define SECONDS_MAX 4000000000L
+constexpr long SECONDS_MAX = 4'000'000'000;
 
 bool is_valid_time(const struct timespec *time) {
     return !time || (time->tv_sec >= 0 && time->tv_nsec >= 0 && time->tv_nsec < SECOND);

@@ -16,14 +16,14 @@ static bool is_output(const struct stat *status, const Output *output) {
 }
 
 static DescriptorKind inspect_descriptor(int fd) {
-    struct stat status = {0};
+    struct stat status = {};
     if (KERNEL(fstat, fd, &status)) return FD_UNKNOWN;
     if (is_output(&status, &node->output)) return FD_STDOUT;
     if (is_output(&status, &node->errors)) return FD_STDERR;
     if (S_ISCHR(status.st_mode))
         return status.st_rdev == DEV_RANDOM || status.st_rdev == DEV_URANDOM ? FD_RANDOM : FD_FILE;
     // Some kernels give an eventfd the mode of a regular file. Only a real file can be read at an offset.
-    return KERNEL(pread64, fd, NULL, 0, 0) == -ESPIPE ? FD_STREAM : FD_FILE;
+    return KERNEL(pread64, fd, 0, 0, 0) == -ESPIPE ? FD_STREAM : FD_FILE;
 }
 
 // Return FD_UNKNOWN if the descriptor is not open. The kind follows from the file, however the program obtained it.
@@ -36,7 +36,7 @@ DescriptorKind classify_descriptor(int fd) {
 
 // Return what is already known about a descriptor, which is enough for the emulated kinds.
 Descriptor find_descriptor(int fd) {
-    return fd >= 0 && fd < DESCRIPTORS_MAX ? current_process()->descriptors[fd] : (Descriptor){0};
+    return fd >= 0 && fd < DESCRIPTORS_MAX ? current_process()->descriptors[fd] : (Descriptor){};
 }
 
 void retain_descriptor(Descriptor descriptor) {
@@ -60,7 +60,7 @@ static void forget_descriptor(int fd) {
     current_process()->descriptors[fd].kind = FD_UNKNOWN;
 }
 
-void forget_closed_descriptors(void) {
+void forget_closed_descriptors() {
     for (int fd = 0; fd < DESCRIPTORS_MAX; fd++) {
         if (current_process()->descriptors[fd].kind != FD_UNKNOWN && KERNEL(fcntl, fd, F_GETFD) < 0)
             forget_descriptor(fd);
@@ -118,7 +118,7 @@ static long find_lock_owner(struct flock *lock) {
 
 // The runtime never sends SIGIO. nginx asks for it on the channel to each worker, and starts none if that fails, but it
 // ignores the signal. Any other program may wait for it, and so gets an error.
-static bool ignores_sigio(void) {
+static bool ignores_sigio() {
     return skip_prefix(node->thread->name, "nginx");
 }
 

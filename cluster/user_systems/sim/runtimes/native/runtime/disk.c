@@ -25,7 +25,7 @@ static void begin_operation(const char *name, const Target *target) {
 }
 
 // There is no need to wait: the simulator reads this before it lets the next operation begin.
-static void finish_operation(void) {
+static void finish_operation() {
     if (settings->disk_mode == DISK_AWAITED) report("\"type\":\"finished\"");
 }
 
@@ -44,7 +44,7 @@ static void report_effect(const char *mode) {
 // Return whether a full disk keeps a file from growing to `end`. As in stat's results, files have no holes.
 static bool lacks_space(int fd, long end) {
     if (!settings->disk_is_full) return false;
-    struct stat status = {0};
+    struct stat status = {};
     long reserved = KERNEL(fstat, fd, &status) ? 0 : find_record(&status).reserved;
     if (end <= roundup(MAX(status.st_size, reserved), PAGE_BYTES)) return false;
     report_effect("full");
@@ -59,7 +59,7 @@ static bool is_removed(const char *place) {
 }
 
 static bool locate_open_file(Target *target, char *place, int fd) {
-    struct stat status = {0};
+    struct stat status = {};
     if (!locate_descriptor(place, fd) || KERNEL(fstat, fd, &status) || !status.st_nlink) return false;
     *target = (Target){place, .size = status.st_size, .unnamed_inode = is_removed(place) ? status.st_ino : 0};
     return true;
@@ -74,7 +74,7 @@ static void record_names(const Call *call, int directory_fd, const char *path) {
 }
 
 static long truncate_file(const Target *target, int fd, const char *path, long size) {
-    struct stat old = {0};
+    struct stat old = {};
     KERNEL(newfstatat, fd, path ? path : "", &old, AT_EMPTY_PATH);
     long error = target ? forward_operation("truncate", target) : forward_call();
     // Unless the file grows, ext4 frees the preallocated space beyond its end.
@@ -83,11 +83,11 @@ static long truncate_file(const Target *target, int fd, const char *path, long s
 }
 
 // Run a call whose rule names its operation, and marks the arguments that it changes.
-long change_files(void) {
+long change_files() {
     const Call *call = &node->thread->call;
     char places[2][PATH_MAX];
     Target target = {.place = places[0]};
-    const char *path = NULL;
+    const char *path = nullptr;
     int count = 0;
     int directory_fd = AT_FDCWD;
     for (int i = 0; call->rule->arguments[i]; i++) {
@@ -107,13 +107,13 @@ long change_files(void) {
     if (count == 2) target.other_place = places[1];
     if (is_same_text(name, "truncate")) {
         target.offset = call->arguments[1];
-        return truncate_file(count ? &target : NULL, directory_fd, path, target.offset);
+        return truncate_file(count ? &target : nullptr, directory_fd, path, target.offset);
     }
     long result = count ? forward_operation(name, &target) : forward_call();
     if (result) return result;
     if (creates) record_change(directory_fd, path, FILE_CREATED);
     if (is_same_text(name, "touch")) {
-        const struct timespec *times = is_call(SYS_utimensat) ? (const void *)call->arguments[2] : NULL;
+        const struct timespec *times = is_call(SYS_utimensat) ? (const void *)call->arguments[2] : nullptr;
         if (!times || times[1].tv_nsec != UTIME_OMIT) record_change(directory_fd, path, FILE_TOUCHED);
     } else {
         record_names(call, directory_fd, path);
@@ -143,18 +143,18 @@ static long allocate_space(int fd, int mode, long offset, long length) {
 
 long emulate_fallocate(int fd, int mode, long offset, long length) {
     long error = allocate_space(fd, mode, offset, length);
-    if (!error) record_change(fd, NULL, mode == KEEP_SIZE ? FILE_ALLOCATED : FILE_CHANGED);
+    if (!error) record_change(fd, nullptr, mode == KEEP_SIZE ? FILE_ALLOCATED : FILE_CHANGED);
     return error;
 }
 
-long emulate_renameat2(int source_fd, const char *source, int target_fd, const char *target, int flags) {
+long emulate_renameat2(int, const char *, int, const char *, int flags) {
     enum { NO_REPLACE = 1 };
     if (flags & ~NO_REPLACE) refuse_option(flags);  // the disk model cannot exchange two names
     return change_files();
 }
 
 // Wait until the disk has completed a sync. Signals stay pending meanwhile.
-static void await_disk(void) {
+static void await_disk() {
     // After this many syncs in a row, the files are most likely clean, as when PostgreSQL syncs all of them at startup.
     enum { SLOW_SYNCS_MAX = 16 };
     Nanos end = node->now;
@@ -173,7 +173,7 @@ static void await_disk(void) {
     }
 }
 
-// `target` is NULL for a file that the simulator does not follow. The real call would only waste time.
+// `target` is nullptr for a file that the simulator does not follow. The real call would only waste time.
 static long run_sync(const char *name, const Target *target) {
     if (target) {
         begin_operation(name, target);
@@ -190,9 +190,9 @@ static long run_sync(const char *name, const Target *target) {
     return is_call(SYS_sync) ? 0 : -error;  // sync cannot report an error
 }
 
-long emulate_sync(void) {
+long emulate_sync() {
     Target root = {.place = "."};
-    return run_sync("sync", *settings->data_dir ? &root : NULL);
+    return run_sync("sync", *settings->data_dir ? &root : nullptr);
 }
 
 long emulate_fsync(int fd) {
@@ -203,11 +203,11 @@ long emulate_fsync(int fd) {
     if (!settings->sync_min && node->thread_slots > 1) interrupt_thread(MICROSECOND + random_below(settings->sync_max));
     if (locate_open_file(&target, place, fd)) return run_sync("fsync", &target);
     // The file may have another name in the data directory. Syncing too much never invents a loss.
-    struct stat status = {0};
+    struct stat status = {};
     KERNEL(fstat, fd, &status);
     read_descriptor_path(place, fd);
     return S_ISREG(status.st_mode) && status.st_nlink > (is_removed(place) ? 0 : 1) ? emulate_sync()
-                                                                                    : run_sync("fsync", NULL);
+                                                                                    : run_sync("fsync", nullptr);
 }
 
 long write_file(int fd, const struct iovec *parts, long part_count) {
@@ -218,7 +218,7 @@ long write_file(int fd, const struct iovec *parts, long part_count) {
     long flags = is_call(SYS_pwritev2) ? arguments[5] : 0;
     long mode = KERNEL(fcntl, fd, F_GETFL);
     bool has_offset = !is_call(SYS_write) && !is_call(SYS_writev) && arguments[3] != -1;
-    bool is_followed = part_count <= IOV_MAX && locate_open_file(&target, place, fd);
+    bool is_followed = part_count <= UIO_MAXIOV && locate_open_file(&target, place, fd);
     if (is_followed) {
         bool appends = (flags & APPEND_FLAG) || ((mode & O_APPEND) && !(flags & NO_APPEND_FLAG));
         target.offset = appends ? target.size : has_offset ? arguments[3] : KERNEL(lseek, fd, 0, SEEK_CUR);
@@ -227,7 +227,7 @@ long write_file(int fd, const struct iovec *parts, long part_count) {
         if (target.length && lacks_space(fd, target.offset + target.length)) return -ENOSPC;
     }
     long result = is_followed ? forward_operation("write", &target) : forward_call();
-    if (result > 0) record_change(fd, NULL, FILE_WRITTEN);
+    if (result > 0) record_change(fd, nullptr, FILE_WRITTEN);
     if (result <= 0 || !((flags & SYNC_FLAGS) || (mode & O_DSYNC))) return result;  // O_SYNC includes that flag
     long error = emulate_fsync(fd);
     if (error && !has_offset) KERNEL(lseek, fd, -result, SEEK_CUR);
@@ -246,7 +246,7 @@ void report_import(int fd) {
 // Report a temporary file that a server has written before this start. A real power loss might have destroyed it.
 static void report_if_temporary(int fd) {
     static char real[PATH_MAX], simulated[PATH_MAX], encoded[2 * PATH_MAX];
-    struct stat status = {0};
+    struct stat status = {};
     KERNEL(fstat, fd, &status);
     long writer = find_record(&status).writer;
     if (!writer || writer == settings->first_id) return;
@@ -263,7 +263,7 @@ static bool bypasses_mounts(int directory_fd, const char *path) {
     long fd = KERNEL(openat, directory_fd, path, O_PATH);  // unlike a real open, it never waits
     if (fd < 0) return false;
     char target[PATH_MAX];
-    struct stat status = {0};
+    struct stat status = {};
     read_descriptor_path(target, fd);
     KERNEL(fstat, fd, &status);
     KERNEL(close, fd);
@@ -284,9 +284,9 @@ long emulate_openat(int directory_fd, const char *path, int flags) {
     if (is_followed && creates && lacks_space(NEW_FILE, 1)) return -ENOSPC;
     long fd =
         is_followed ? forward_operation(creates ? "create" : "truncate", &(Target){.place = place}) : forward_call();
-    if (fd >= 0 && (creates || (flags & O_TMPFILE) == O_TMPFILE)) record_change(fd, NULL, FILE_CREATED);
+    if (fd >= 0 && (creates || (flags & O_TMPFILE) == O_TMPFILE)) record_change(fd, nullptr, FILE_CREATED);
     if (fd >= 0 && creates) record_entry_change(directory_fd, path);
-    if (fd >= 0 && !creates && (flags & O_TRUNC)) record_change(fd, NULL, FILE_SHORTENED);
+    if (fd >= 0 && !creates && (flags & O_TRUNC)) record_change(fd, nullptr, FILE_SHORTENED);
     if (fd >= 0 && !(flags & O_WRONLY) && has_network() && settings->disk_mode == DISK_AWAITED) report_if_temporary(fd);
     if (fd >= 0 && (flags & (O_ACCMODE | O_DIRECTORY)) == O_RDONLY) report_import(fd);
     if (fd >= 0 && (flags & O_ACCMODE) && has_network()) report_if_outside(fd);
@@ -297,7 +297,7 @@ long emulate_open(const char *path, int flags) {
     return emulate_openat(AT_FDCWD, path, is_call(SYS_creat) ? O_WRONLY | O_CREAT | O_TRUNC : flags);
 }
 
-long emulate_mmap(void *address, size_t size, int protection, int flags, int fd) {
+long emulate_mmap(void *, size_t, int protection, int flags, int fd) {
     char place[PATH_MAX];
     Target target;
     if (!(flags & MAP_SHARED) || (flags & MAP_ANONYMOUS) || !locate_open_file(&target, place, fd))
@@ -356,7 +356,7 @@ long emulate_mprotect(unsigned long address, size_t size, int protection) {
 }
 
 // Stores to a mapping are invisible. POSIX lets them change the file's time as late as the next msync.
-static void record_stores(const char *path, long inode) {
+static void record_stores(const char *path, long) {
     record_change(AT_FDCWD, path, FILE_WRITTEN);
 }
 
@@ -366,5 +366,5 @@ long emulate_msync(void *address, size_t size, int flags) {
     long error = KERNEL(msync, address, size, flags == MS_SYNC ? MS_ASYNC : flags);  // only to check the arguments
     if (!error) visit_mappings((unsigned long)address, size, record_stores);
     if (error || !(flags & MS_SYNC)) return error;
-    return node->has_read_only_mapping ? emulate_sync() : run_sync("fsync", NULL);
+    return node->has_read_only_mapping ? emulate_sync() : run_sync("fsync", nullptr);
 }

@@ -7,7 +7,7 @@ static bool is_same_descriptor(Descriptor one, Descriptor other) {
     return one.kind == other.kind && one.index == other.index;
 }
 
-long emulate_epoll_create(void) {
+long emulate_epoll_create() {
     long fd = forward_call();
     if (fd < 0 || !has_network()) return fd;
     int slot = 0;
@@ -21,7 +21,7 @@ long emulate_epoll_create(void) {
 // Forget a socket or a set that has been closed.
 void remove_watches(Descriptor closed) {
     EACH_WATCH (watch) {
-        if (is_same_descriptor(watch->set, closed) || is_same_descriptor(watch->target, closed)) *watch = (Watch){0};
+        if (is_same_descriptor(watch->set, closed) || is_same_descriptor(watch->target, closed)) *watch = (Watch){};
     }
 }
 
@@ -36,9 +36,9 @@ void trigger_watches(Descriptor target, int events) {
     }
 }
 
-// Return the watch of a set that has been ready longest, or NULL. Unqueue those that are no longer ready.
+// Return the watch of a set that has been ready longest, or nullptr. Unqueue those that are no longer ready.
 static Watch *find_ready_watch(Descriptor set) {
-    Watch *first = NULL;
+    Watch *first = nullptr;
     EACH_WATCH (watch) {
         if (!watch->queue_position || !is_same_descriptor(watch->set, set)) continue;
         if (!(poll_emulated(watch->target) & watch->event.events)) {
@@ -58,7 +58,7 @@ int poll_emulated(Descriptor descriptor) {
 
 // Return the watch with this key, or else a free one.
 static Watch *find_watch(Descriptor set, Descriptor target, int fd) {
-    Watch *vacant = NULL;
+    Watch *vacant = nullptr;
     EACH_WATCH (watch) {
         bool is_match = is_same_descriptor(watch->set, set) && is_same_descriptor(watch->target, target);
         if (is_match && watch->fd == fd) return watch;
@@ -80,7 +80,7 @@ long emulate_epoll_ctl(int set_fd, int operation, int fd, const struct epoll_eve
     if (operation == EPOLL_CTL_ADD && watch->set.kind) return -EEXIST;
     if (operation != EPOLL_CTL_ADD && !watch->set.kind) return -ENOENT;
     if (operation == EPOLL_CTL_DEL) {
-        *watch = (Watch){0};
+        *watch = (Watch){};
         return 0;
     }
     *watch = (Watch){set, target, fd, *event, watch->queue_position};

@@ -3,7 +3,7 @@
 
 EventFile *find_event_file(int fd) {
     Descriptor descriptor = find_descriptor(fd);
-    return descriptor.kind == FD_EVENTS ? &node->event_files[descriptor.index] : NULL;
+    return descriptor.kind == FD_EVENTS ? &node->event_files[descriptor.index] : nullptr;
 }
 
 void release_event_file(EventFile *file) {
@@ -24,7 +24,7 @@ static long create_event_file(int flags) {
 }
 
 // Bring the real descriptors up to date. Call this before the kernel polls them.
-void refresh_event_files(void) {
+void refresh_event_files() {
     for (int fd = 0; fd < current_process()->event_fds_end; fd++) {
         EventFile *file = find_event_file(fd);
         if (!file) continue;
@@ -82,7 +82,7 @@ long emulate_timerfd_create(int clock, int flags) {
 
 long emulate_timerfd_settime(int fd, int flags, const struct itimerspec *value, struct itimerspec *old_value) {
     EventFile *file = find_event_file(fd);
-    long result = set_timer(file ? file->timer : NULL, flags, value, old_value);
+    long result = set_timer(file ? file->timer : nullptr, flags, value, old_value);
     refresh_event_files();  // before the next expiration, which must be a new edge for epoll
     expire_timers();
     return result;
@@ -90,10 +90,10 @@ long emulate_timerfd_settime(int fd, int flags, const struct itimerspec *value, 
 
 long emulate_timerfd_gettime(int fd, struct itimerspec *value) {
     const EventFile *file = find_event_file(fd);
-    return get_timer(file ? file->timer : NULL, value);
+    return get_timer(file ? file->timer : nullptr, value);
 }
 
-long emulate_signalfd4(int fd, const SignalSet *signals, size_t size, int flags) {
+long emulate_signalfd4(int fd, const SignalSet *signals, size_t, int flags) {
     if (fd == -1) fd = create_event_file(is_call(SYS_signalfd) ? 0 : flags);
     if (fd < 0) return fd;
     EventFile *file = find_event_file(fd);

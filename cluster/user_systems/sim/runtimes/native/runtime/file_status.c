@@ -44,20 +44,20 @@ static void simulate_status(struct stat *status) {
     if (settings->user_id && status->st_uid == KERNEL(geteuid, 0)) status->st_uid = status->st_gid = settings->user_id;
 }
 
-long emulate_stat(long file, struct stat *status) {
+long emulate_stat(long, struct stat *status) {
     long error = forward_call();
     if (!error) simulate_status(status);
     return error;
 }
 
-long emulate_newfstatat(int directory_fd, long path, struct stat *status) {
+long emulate_newfstatat(int, long path, struct stat *status) {
     return emulate_stat(path, status);
 }
 
-long emulate_statx(int directory_fd, const char *path, int flags, int mask, void *result) {
+long emulate_statx(int directory_fd, const char *path, int flags, int, void *result) {
     enum { BASIC_FIELDS_AND_BIRTH = 0xfff };
     ExtendedStatus *extended = result;
-    struct stat status = {0};
+    struct stat status = {};
     long error = forward_call();
     if (!error)
         error =
@@ -84,7 +84,7 @@ long emulate_statx(int directory_fd, const char *path, int flags, int mask, void
 
 // Hide holes, whose positions depend on the file system and on its cache.
 long emulate_lseek(int fd, long offset, int origin) {
-    struct stat status = {0};
+    struct stat status = {};
     if ((origin != SEEK_DATA && origin != SEEK_HOLE) || KERNEL(fstat, fd, &status) || !S_ISREG(status.st_mode))
         return forward_call();
     if (offset < 0 || offset >= status.st_size) return -ENXIO;
@@ -138,7 +138,7 @@ static long list_processes(int fd, char *listing) {
 
 // Read a whole directory. Put the first entries after `position` in `sorted`, and return their number.
 static long sort_entries(int fd, long position, const Entry **sorted) {
-    static _Alignas(Entry) char listing[LISTING_BYTES];
+    alignas(Entry) static char listing[LISTING_BYTES];
     long total = list_processes(fd, listing);
     KERNEL(lseek, fd, 0, SEEK_SET);
     for (long size; (size = KERNEL(getdents64, fd, listing + total, LISTING_BYTES - total)); total += size) {
@@ -170,14 +170,14 @@ static void report_listing(int fd) {
 // List a directory in an order that depends only on the run. The real offset stores the last rank that was returned,
 // so seekdir works, and removing files during a listing skips no others.
 long emulate_getdents64(int fd, char *buffer, unsigned size) {
-    const Entry *sorted[BATCH_ENTRIES + 1] = {0};  // with room for the entry that an insertion pushes out
+    const Entry *sorted[BATCH_ENTRIES + 1] = {};  // with room for the entry that an insertion pushes out
     long position = KERNEL(lseek, fd, 0, SEEK_CUR);
     long count = sort_entries(fd, position, sorted);
     if (!position && count >= 0 && has_network()) report_listing(fd);
     long total = 0;
     for (long i = 0, end = 0; i < count && end + sorted[i]->size <= size; i++) {
         memcpy(buffer + end, sorted[i], sorted[i]->size);
-        struct stat status = {0};  // on an overlay, the entry's own number can differ from the file's
+        struct stat status = {};  // on an overlay, the entry's own number can differ from the file's
         KERNEL(newfstatat, fd, sorted[i]->name, &status, AT_SYMLINK_NOFOLLOW);
         ((Entry *)(buffer + end))->inode = observe_file(&status).number;
         end += sorted[i]->size;

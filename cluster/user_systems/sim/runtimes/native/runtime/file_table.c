@@ -22,7 +22,7 @@ static long take_inode_number(int counter) {
 FileRecord find_record(const struct stat *status) {
     enum { STRIDE = 40503 };  // odd, to reach every slot, and long, to leave a run of consecutive inodes
     for (size_t i = 0; i < INODES_MAX; i++) {
-        FileRecord record = {0};
+        FileRecord record = {};
         long offset = (status->st_ino + i * STRIDE) % INODES_MAX * sizeof record;
         KERNEL(pread64, FILE_TABLE_FD, &record, sizeof record, offset);
         if (!record.inode) return (FileRecord){.device = status->st_dev, .inode = status->st_ino, .offset = offset};
@@ -31,7 +31,7 @@ FileRecord find_record(const struct stat *status) {
     refuse("more than %ld different files", (long)INODES_MAX);
 }
 
-static Nanos read_file_clock(void) {
+static Nanos read_file_clock() {
     return (settings->epoch + node->skew + node->now) / MILLISECOND * MILLISECOND;  // coarse, like the kernel's
 }
 
@@ -56,7 +56,7 @@ FileRecord observe_file(const struct stat *status) {
 void record_change(int fd, const char *path, FileEvent event) {
     const long *arguments = node->thread->call.arguments;
     bool means_link = event == FILE_CREATED || (is_call(SYS_utimensat) && (arguments[3] & AT_SYMLINK_NOFOLLOW));
-    struct stat status = {0};
+    struct stat status = {};
     if (KERNEL(newfstatat, fd, path ? path : "", &status, AT_EMPTY_PATH | (means_link ? AT_SYMLINK_NOFOLLOW : 0)))
         return;
     FileRecord record = find_record(&status);
@@ -81,12 +81,12 @@ void record_entry_change(int directory_fd, const char *path) {
     record_change(directory_fd, parent, FILE_CHANGED);
 }
 
-void open_file_table(void) {
+void open_file_table() {
     long fd = *settings->file_table ? KERNEL(open, settings->file_table, O_RDWR | O_CREAT, 0600)
                                     : KERNEL(memfd_create, "files");
     move_descriptor(require(fd, "the runtime cannot open its file table"), FILE_TABLE_FD);
     KERNEL(fadvise64, FILE_TABLE_FD, 0, 0, POSIX_FADV_RANDOM);  // reading ahead would fill memory with holes
-    struct stat root = {0};
+    struct stat root = {};
     if (KERNEL(stat, settings->data_dir, &root)) return;
     FileRecord record = find_record(&root);
     if (!record.number) record.number = take_inode_number(NEW_FILES);

@@ -4,7 +4,7 @@
 #include "runtime.h"
 
 static Thread *find_first_waiter(const int *address, unsigned bits) {
-    Thread *first = NULL;
+    Thread *first = nullptr;
     EACH_THREAD (thread) {
         if (thread->state != AWAITS_FUTEX || thread->process != current_process()) continue;
         if (thread->futex != address || !(thread->futex_bits & bits)) continue;

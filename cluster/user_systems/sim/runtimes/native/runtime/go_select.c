@@ -13,12 +13,12 @@ enum {
     SELECTS_PER_FAULT = 200,
 };
 
-typedef struct __attribute__((packed)) {
+typedef struct [[gnu::packed]] {
     uint8_t opcode;
     int32_t distance;
 } Jump;
 
-typedef struct __attribute__((packed)) {
+typedef struct [[gnu::packed]] {
     uint8_t skip_if_blocking[5];
     uint8_t decrement[3];
     int32_t counter;
@@ -38,23 +38,23 @@ static void write_jump(Jump *jump, const void *target) {
 static const Elf64_Shdr *find_section(const char *file, size_t size, const char *name) {
     const Elf64_Ehdr *header = (const Elf64_Ehdr *)file;
     const Elf64_Shdr *sections = (const Elf64_Shdr *)(file + header->e_shoff);
-    if (!header->e_shstrndx || header->e_shoff + header->e_shnum * sizeof *sections > size) return NULL;
+    if (!header->e_shstrndx || header->e_shoff + header->e_shnum * sizeof *sections > size) return nullptr;
     for (const Elf64_Shdr *each = sections; each < sections + header->e_shnum; each++) {
         size_t name_offset = sections[header->e_shstrndx].sh_offset + each->sh_name;
         if (name_offset < size && is_same_text(file + name_offset, name)) return each;
     }
-    return NULL;
+    return nullptr;
 }
 
 static char *find_go_select(const char *file, size_t size) {
     const Elf64_Shdr *table = find_section(file, size, ".symtab");
     const Elf64_Shdr *names = find_section(file, size, ".strtab");
-    if (!table || !names || !find_section(file, size, ".gopclntab")) return NULL;
+    if (!table || !names || !find_section(file, size, ".gopclntab")) return nullptr;
     const Elf64_Sym *symbols = (const Elf64_Sym *)(file + table->sh_offset);
     for (const Elf64_Sym *each = symbols; each < symbols + table->sh_size / sizeof *each; each++) {
         if (is_same_text(file + names->sh_offset + each->st_name, "runtime.selectgo")) return (char *)each->st_value;
     }
-    return NULL;
+    return nullptr;
 }
 
 // Add the detour to the program that has just been loaded from `fd` at `start`, if it is written in Go.

@@ -22,7 +22,7 @@ long emulate_sysinfo(struct sysinfo *info) {
     return 0;
 }
 
-long emulate_sched_getaffinity(int id, unsigned size, uint64_t *cpus) {
+long emulate_sched_getaffinity(int, unsigned size, uint64_t *cpus) {
     if (size < sizeof *cpus) return -EINVAL;
     // Only Go asks about so many CPUs. Some programs override GOMAXPROCS=1 (see settings.py) with their number.
     enum { GO_MASK_BYTES = 8192 };
@@ -36,17 +36,17 @@ long emulate_getcpu(unsigned *cpu, unsigned *numa_node) {
     return 0;
 }
 
-long emulate_sched_getparam(int id, int *priority) {
+long emulate_sched_getparam(int, int *priority) {
     *priority = 0;
     return 0;
 }
 
-long emulate_getpriority(void) {
+long emulate_getpriority() {
     return 20;  // the kernel's encoding of a niceness of 0
 }
 
 // A server sees the same account whoever runs it, and many would not start as root.
-long get_account(void) {
+long get_account() {
     return settings->user_id ? settings->user_id : forward_call();
 }
 
@@ -56,12 +56,12 @@ long get_accounts(unsigned *real, unsigned *effective, unsigned *saved) {
     return 0;
 }
 
-long emulate_getgroups(void) {
+long emulate_getgroups() {
     return settings->user_id ? 0 : forward_call();
 }
 
 // That account does not really exist, so no process or file can be given to it.
-long set_account(void) {
+long set_account() {
     return settings->user_id ? 0 : forward_call();
 }
 
@@ -86,11 +86,11 @@ long emulate_prlimit64(int id, unsigned resource, const struct rlimit *limit, st
 }
 
 long emulate_getrlimit(int resource, struct rlimit *limit) {
-    return emulate_prlimit64(0, resource, NULL, limit);
+    return emulate_prlimit64(0, resource, nullptr, limit);
 }
 
 long emulate_setrlimit(int resource, const struct rlimit *limit) {
-    return emulate_prlimit64(0, resource, limit, NULL);
+    return emulate_prlimit64(0, resource, limit, nullptr);
 }
 
 // Sanitizers check that ASLR is off.

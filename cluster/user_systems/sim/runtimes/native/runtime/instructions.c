@@ -9,7 +9,7 @@ typedef struct {
     unsigned eax, ebx, ecx, edx;
 } CpuFacts;
 
-void trap_instructions(void) {
+void trap_instructions() {
     require(KERNEL(prctl, PR_SET_TSC, PR_TSC_SIGSEGV), "the kernel is sandboxed: it cannot trap rdtsc");
     if (settings->traps_cpuid) require(KERNEL(arch_prctl, ARCH_SET_CPUID, 0), "the CPU cannot trap cpuid");
 }

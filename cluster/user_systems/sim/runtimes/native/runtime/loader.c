@@ -104,7 +104,7 @@ static long count_words(char **words) {
     return count;
 }
 
-// Copy words to `*texts`, and their addresses to `table`. Return the place after the table's final NULL.
+// Copy words to `*texts`, and their addresses to `table`. Return the place after the table's final null pointer.
 static long *copy_words(long *table, char **words, char **texts) {
     for (; *words; words++) {
         long size = text_length(*words) + 1;
@@ -155,9 +155,9 @@ static long *map_stack(const Image *program) {
     return (long *)(map_memory(STACK_ADDRESS + STACK_BYTES, ARGUMENT_BYTES) - PAGE_BYTES);
 }
 
-_Noreturn void run_program(char **arguments, char **environment) {
+[[noreturn]] void run_program(char **arguments, char **environment) {
     Image program;
-    Image linker = {0};
+    Image linker = {};
     load_image(current_process()->executable, PROGRAM_ADDRESS, &program);
     if (*program.interpreter) load_image(program.interpreter, 0, &linker);
     const Image *first = *program.interpreter ? &linker : &program;
@@ -170,7 +170,7 @@ _Noreturn void run_program(char **arguments, char **environment) {
     table = copy_words(table, environment, &texts);
     describe_program((Elf64_auxv_t *)(environment + variable_count + 1), &program, linker.bias);
     copy_auxiliary_vector(table, sizeof auxiliary_vector);
-    // A C library expects %rdx to be a function to call at exit, or NULL.
+    // A C library expects %rdx to be a function to call at exit, or nullptr.
     __asm__ volatile("mov %0, %%rsp; jmp *%1"
                      :
                      : "r"(stack), "r"(first->bias + first->header.e_entry), "d"(0L)
@@ -215,7 +215,7 @@ static char **add_interpreter(char *line, char *path, char **arguments) {
 static long open_executable(const char *path) {
     char buffer[PATH_MAX];
     const char *real_path = to_real_path(buffer, path);
-    struct stat status = {0};
+    struct stat status = {};
     long error = KERNEL(stat, real_path, &status);
     if (error) return error;
     if (!S_ISREG(status.st_mode) || KERNEL(access, real_path, X_OK)) return -EACCES;
@@ -239,7 +239,7 @@ static long execute_image(int fd, char **arguments, char **environment) {
 }
 
 long emulate_execve(char *path, char **arguments, char **environment) {
-    char lines[SCRIPT_DEPTH_MAX][SCRIPT_LINE_BYTES] = {0};
+    char lines[SCRIPT_DEPTH_MAX][SCRIPT_LINE_BYTES] = {};
     format(current_process()->command, PATH_MAX, "%s", path);
     for (int depth = 0; depth < SCRIPT_DEPTH_MAX; depth++) {
         long fd = open_executable(path);

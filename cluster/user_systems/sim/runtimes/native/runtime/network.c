@@ -22,10 +22,10 @@ Socket *create_socket(int family, int type) {
 
 Socket *find_socket(int fd) {
     Descriptor descriptor = find_descriptor(fd);
-    return descriptor.kind == FD_SOCKET ? &node->sockets[descriptor.index] : NULL;
+    return descriptor.kind == FD_SOCKET ? &node->sockets[descriptor.index] : nullptr;
 }
 
-// Return a descriptor's socket or NULL. As in the kernel, the socket stays open until the current call ends.
+// Return a descriptor's socket or nullptr. As in the kernel, the socket stays open until the current call ends.
 Socket *hold_socket(int fd) {
     Socket *socket = find_socket(fd);
     if (socket) socket->references++;
@@ -35,7 +35,7 @@ Socket *hold_socket(int fd) {
 
 void release_held_socket(Thread *thread) {
     if (thread->held_socket) release_socket(thread->held_socket);
-    thread->held_socket = NULL;
+    thread->held_socket = nullptr;
 }
 
 // Remove a socket from the network. `is_abrupt` resets its connection.
@@ -48,8 +48,8 @@ void withdraw_socket(Socket *socket, bool is_abrupt) {
         withdraw_socket(queued, true);
         memset(queued, 0, sizeof *queued);
     }
-    if (socket->peer) socket->peer->peer = NULL;
-    socket->peer = NULL;
+    if (socket->peer) socket->peer->peer = nullptr;
+    socket->peer = nullptr;
     socket->queued_count = 0;
     socket->is_backlog_full = false;
     socket->state = UNCONNECTED;
@@ -80,10 +80,10 @@ void notify_socket(const Socket *socket, int events) {
     wake_io_waiters();
 }
 
-// Extend the unread data by `size` bytes, and return their place. Return NULL if they do not fit.
+// Extend the unread data by `size` bytes, and return their place. Return nullptr if they do not fit.
 static char *extend_unread(Socket *socket, long size) {
     long unread = count_unread(socket);
-    if (unread + size > SOCKET_BYTES) return NULL;
+    if (unread + size > SOCKET_BYTES) return nullptr;
     if (!unread || socket->end + size > SOCKET_BYTES) {  // most sockets then never touch more than a page
         memcpy(socket->buffer, socket->buffer + socket->start, unread);
         socket->start = 0;
@@ -195,8 +195,9 @@ void send_packet(const char *pattern, ...) {
     char line[200];
     va_list values;
     va_start(values, pattern);
-    write_output(&node->output, line, format_list(line, sizeof line, pattern, values));
+    long length = format_list(line, sizeof line, pattern, values);
     va_end(values);
+    write_output(&node->output, line, length);
     write_output(&node->output, "\n", 1);
 }
 

@@ -2,7 +2,7 @@
 // every run, and /proc and /sys describe the simulated host. The first match counts. Buffers have PATH_MAX bytes.
 #include "runtime.h"
 
-static _Noreturn void refuse_long_path(void) {
+[[noreturn]] static void refuse_long_path() {
     refuse("a path that has %ld or more bytes when it is resolved", (long)PATH_MAX);
 }
 
@@ -12,10 +12,10 @@ static long join_path(char *buffer, const char *start, const char *rest) {
     return format(buffer, PATH_MAX, "%s%s", start, rest);
 }
 
-// Return "" for the directory itself, "/NAME" for a path below it, and otherwise NULL.
+// Return "" for the directory itself, "/NAME" for a path below it, and otherwise nullptr.
 static const char *skip_directory(const char *path, const char *directory) {
-    const char *rest = *directory ? skip_prefix(path, directory) : NULL;
-    return rest && (*rest == '/' || !*rest) ? rest : NULL;
+    const char *rest = *directory ? skip_prefix(path, directory) : nullptr;
+    return rest && (*rest == '/' || !*rest) ? rest : nullptr;
 }
 
 // A server's new temporary files go to a mount, so that the next run does not find them. The user's stay in place.
@@ -91,7 +91,7 @@ void read_descriptor_path(char *buffer, int fd) {
 bool to_place(char *place, const char *real_path) {
     const char *rest = skip_directory(real_path, settings->data_dir);
     if (rest) format(place, PATH_MAX, "%s", *rest ? rest + 1 : ".");
-    return rest != NULL;
+    return rest != nullptr;
 }
 
 // Find the *place* of an open file, which is its path from the data directory. Return false if it is elsewhere.
@@ -131,7 +131,7 @@ void report_if_outside(int fd) {
     char real[PATH_MAX], simulated[PATH_MAX], encoded[2 * PATH_MAX];
     read_descriptor_path(real, fd);
     to_simulated_path(simulated, real);
-    struct stat status = {0};
+    struct stat status = {};
     KERNEL(fstat, fd, &status);
     if (!S_ISREG(status.st_mode) || !status.st_nlink || !is_same_text(real, simulated)) return;
     report("\"type\":\"unsimulated\",\"paths\":[\"%s\"]", encode_base64(encoded, real));

@@ -56,7 +56,7 @@ static long await_epoll(int fd, struct epoll_event *events, int count, Nanos dea
 }
 
 long emulate_epoll_pwait(int fd, struct epoll_event *events, int count, int timeout_ms, const SignalSet *mask) {
-    return await_epoll(fd, events, count, deadline_after_ms(timeout_ms), is_call(SYS_epoll_wait) ? NULL : mask);
+    return await_epoll(fd, events, count, deadline_after_ms(timeout_ms), is_call(SYS_epoll_wait) ? nullptr : mask);
 }
 
 long emulate_epoll_pwait2(int fd, struct epoll_event *events, int count, const struct timespec *timeout,
@@ -94,7 +94,7 @@ static long await_sets(Nanos deadline) {
     return result < 0 ? result : scan_sets(&node->thread->call, true);
 }
 
-long emulate_select(int count, fd_set *readers, fd_set *writers, fd_set *errors, struct timeval *timeout) {
+long emulate_select(int, fd_set *, fd_set *, fd_set *, struct timeval *timeout) {
     if (timeout && from_timeval(timeout) < 0) return -EINVAL;
     Nanos deadline = timeout ? node->now + from_timeval(timeout) : NEVER;
     long result = await_sets(deadline);
@@ -102,10 +102,9 @@ long emulate_select(int count, fd_set *readers, fd_set *writers, fd_set *errors,
     return result;
 }
 
-long emulate_pselect6(int count, fd_set *readers, fd_set *writers, fd_set *errors, struct timespec *timeout,
-                      const SignalSet **mask) {
+long emulate_pselect6(int, fd_set *, fd_set *, fd_set *, struct timespec *timeout, const SignalSet **mask) {
     if (!is_valid_time(timeout)) return -EINVAL;
-    use_temporary_mask(mask ? *mask : NULL);
+    use_temporary_mask(mask ? *mask : nullptr);
     Nanos deadline = deadline_after(timeout);
     long result = await_sets(deadline);
     if (timeout) *timeout = to_timespec(time_until(deadline));

@@ -3,7 +3,7 @@
 
 enum { PROCESS_PAGES = 4096 };  // a real size would differ between runs
 
-static FORMATS(1) long open_text(const char *pattern, ...) {
+[[gnu::format(printf, 1, 2)]] static long open_text(const char *pattern, ...) {
     char text[400];
     va_list values;
     va_start(values, pattern);
@@ -49,12 +49,12 @@ long open_process_file(const char *path) {
     const char *file = skip_prefix(path, "/proc/self");
     if (file) return open_file_of(current_process(), file);
     file = skip_prefix(path, "/proc/");
-    const Process *process = file && *file >= '1' && *file <= '9' ? find_process(take_number(&file)) : NULL;
+    const Process *process = file && *file >= '1' && *file <= '9' ? find_process(take_number(&file)) : nullptr;
     return process ? open_file_of(process, file) : -ENOENT;
 }
 
 // Send the files from which the simulator builds an action's /proc (see sim/servers/actions.py).
-void send_process_files(void) {
+void send_process_files() {
     static const char *const files[] = {"/stat", "/statm", "/comm", "/cmdline"};
     static char text[PAGE_BYTES];
     EACH_PROCESS (process) {

@@ -31,7 +31,7 @@ Process *find_process(int id) {
     EACH_PROCESS (process) {
         if (process->id == id) return process;
     }
-    return NULL;
+    return nullptr;
 }
 
 // Return 0 for a process outside the node, as for one in another container.
@@ -58,7 +58,7 @@ static void release_resources(Process *process) {
     forget_closed_descriptors();
 }
 
-void finish_exec(void) {
+void finish_exec() {
     Thread *own = node->thread;
     Process *process = own->process;
     release_resources(process);
@@ -85,8 +85,8 @@ static siginfo_t describe_exit(const Process *process) {
 static void notify_relatives(Process *process) {
     EACH_PROCESS (child) {
         if (child->parent != process) continue;
-        child->parent = NULL;
-        send_signal(child, NULL, describe_signal(child->parent_death_signal, SI_USER, process));
+        child->parent = nullptr;
+        send_signal(child, nullptr, describe_signal(child->parent_death_signal, SI_USER, process));
         if (child->is_zombie) remove_process(child);
     }
     Process *parent = process->parent;
@@ -94,14 +94,14 @@ static void notify_relatives(Process *process) {
         EACH_THREAD (thread) {
             if (thread->process == parent && thread->state == AWAITS_CHILD) wake_thread(thread, 0);
         }
-        send_signal(parent, NULL, describe_exit(process));
+        send_signal(parent, nullptr, describe_exit(process));
     }
     if (!parent || parent->actions[SIGCHLD].handler == SIG_IGN || (parent->actions[SIGCHLD].flags & SA_NOCLDWAIT)) {
         remove_process(process);
     }
 }
 
-_Noreturn void end_process(int wait_status) {
+[[noreturn]] void end_process(int wait_status) {
     Process *process = current_process();
     node->thread->is_entering_handler = false;
     if (process == node->processes) {
@@ -115,7 +115,7 @@ _Noreturn void end_process(int wait_status) {
     close_descriptors(0, DESCRIPTORS_MAX - 1, 0);
     release_resources(process);
     remove_timers(process, TIMER_ALARM);
-    discard_signals(process, NULL, ALL_SIGNALS);
+    discard_signals(process, nullptr, ALL_SIGNALS);
     remove_thread(node->thread);
     process->is_zombie = true;
     process->real_id = 0;
@@ -162,18 +162,18 @@ static long await_child(int selector, int options, int *status, siginfo_t *info,
 }
 
 long emulate_wait4(int selector, int *status, int options, struct rusage *usage) {
-    return await_child(selector, options | WEXITED, status, NULL, usage);
+    return await_child(selector, options | WEXITED, status, nullptr, usage);
 }
 
 long emulate_waitid(int type, int id, siginfo_t *info, int options, struct rusage *usage) {
     if (type != P_ALL && type != P_PID && type != P_PGID) return -EINVAL;
     if (info) memset(info, 0, sizeof *info);
     int selector = type == P_PID ? id : -id;
-    long result = await_child(type == P_ALL ? -1 : selector, options, NULL, info, usage);
+    long result = await_child(type == P_ALL ? -1 : selector, options, nullptr, info, usage);
     return MIN(result, 0);
 }
 
-long emulate_getpid(void) {
+long emulate_getpid() {
     return current_process()->id;
 }
 
@@ -182,7 +182,7 @@ long find_parent_id(const Process *process) {
     return process->parent ? process->parent->id : 1;
 }
 
-long emulate_getppid(void) {
+long emulate_getppid() {
     node->thread->poll_count++;  // a loop can wait for the parent's exit
     return find_parent_id(current_process());
 }
@@ -206,7 +206,7 @@ long emulate_getsid(int id) {
     return process ? process->session : -ESRCH;
 }
 
-long emulate_setsid(void) {
+long emulate_setsid() {
     Process *process = current_process();
     if (process->group == process->id) return -EPERM;
     process->group = process->session = process->id;

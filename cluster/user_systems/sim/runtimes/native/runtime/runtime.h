@@ -10,19 +10,18 @@
 #pragma GCC visibility push(hidden)
 
 #define LENGTH(array) (sizeof(array) / sizeof *(array))
-#define ALL_SIGNALS (~(SignalSet)0)
+constexpr SignalSet ALL_SIGNALS = ~(SignalSet)0;
 #define PARENT_ID (settings->first_id - 1)  // of the imaginary process that started the node, and leads its session
-#define FORMATS(position) __attribute__((format(printf, position, position + 1)))
 
 typedef struct CallRule {
     const char *name;
-    void (*handler)(void);
+    void (*handler)();
     // A letter for each argument: p for a path, d for its directory, t for a link's target, and f for an open file.
     const char *arguments;
     const char *operation;  // the disk model's name for the change
 } CallRule;
 
-static inline Process *current_process(void) {
+static inline Process *current_process() {
     return node->thread->process;
 }
 
@@ -36,7 +35,7 @@ static inline SignalSet signal_bit(int signal) {
 
 enum { READABLE = POLLIN | POLLRDNORM, WRITABLE = POLLOUT | POLLWRNORM };
 
-static inline bool has_network(void) {
+static inline bool has_network() {
     return settings->port_count;
 }
 
@@ -67,14 +66,14 @@ Address read_destination(const Socket *socket, const struct sockaddr *name, sock
 Address find_source(const Socket *socket, Address destination);
 void write_address(const Socket *socket, Address address, struct sockaddr *name, socklen_t *size);
 bool is_address_taken(const Socket *socket, Address address);
-int allocate_port(void);
+int allocate_port();
 
 // calls.c
-_Noreturn void refuse_option(long option);
-const char *current_call_name(void);
+[[noreturn]] void refuse_option(long option);
+const char *current_call_name();
 long forward(const Call *call);
-long forward_call(void);
-long forward_and_wake(void);
+long forward_call();
+long forward_and_wake();
 long dispatch_call(Call *call);
 
 // clocks.c
@@ -105,7 +104,7 @@ DescriptorKind classify_descriptor(int fd);
 Descriptor find_descriptor(int fd);
 void retain_descriptor(Descriptor descriptor);
 void attach_descriptor(int fd, Descriptor descriptor);
-void forget_closed_descriptors(void);
+void forget_closed_descriptors();
 long emulate_close(unsigned fd);
 long close_descriptors(unsigned first, unsigned last, int flags);
 long emulate_close_range(unsigned first, unsigned last, int flags);
@@ -115,10 +114,10 @@ long emulate_fcntl(unsigned fd, int command, long argument);
 long emulate_ioctl(int fd, unsigned request, int *argument);
 
 // disk.c
-long change_files(void);
+long change_files();
 long emulate_fallocate(int fd, int mode, long offset, long length);
 long emulate_renameat2(int source_fd, const char *source, int target_fd, const char *target, int flags);
-long emulate_sync(void);
+long emulate_sync();
 long emulate_fsync(int fd);
 long write_file(int fd, const struct iovec *parts, long part_count);
 void report_import(int fd);
@@ -129,7 +128,7 @@ long emulate_mprotect(unsigned long address, size_t size, int protection);
 long emulate_msync(void *address, size_t size, int flags);
 
 // epoll.c
-long emulate_epoll_create(void);
+long emulate_epoll_create();
 void remove_watches(Descriptor closed);
 void trigger_watches(Descriptor target, int events);
 int poll_emulated(Descriptor descriptor);
@@ -139,7 +138,7 @@ long collect_events(int fd, struct epoll_event *events, int room);
 // event_files.c
 EventFile *find_event_file(int fd);
 void release_event_file(EventFile *file);
-void refresh_event_files(void);
+void refresh_event_files();
 long read_event_file(int fd, void *buffer, size_t size);
 long emulate_timerfd_create(int clock, int flags);
 long emulate_timerfd_settime(int fd, int flags, const struct itimerspec *value, struct itimerspec *old_value);
@@ -160,7 +159,7 @@ FileRecord find_record(const struct stat *status);
 FileRecord observe_file(const struct stat *status);
 void record_change(int fd, const char *path, FileEvent event);
 void record_entry_change(int directory_fd, const char *path);
-void open_file_table(void);
+void open_file_table();
 
 // futex.c
 long wake_futex(const int *address, int limit, unsigned bits);
@@ -177,11 +176,11 @@ long emulate_sysinfo(struct sysinfo *info);
 long emulate_sched_getaffinity(int id, unsigned size, uint64_t *cpus);
 long emulate_getcpu(unsigned *cpu, unsigned *numa_node);
 long emulate_sched_getparam(int id, int *priority);
-long emulate_getpriority(void);
-long get_account(void);
+long emulate_getpriority();
+long get_account();
 long get_accounts(unsigned *real, unsigned *effective, unsigned *saved);
-long emulate_getgroups(void);
-long set_account(void);
+long emulate_getgroups();
+long set_account();
 void set_default_limits(Process *process);
 long emulate_prlimit64(int id, unsigned resource, const struct rlimit *limit, struct rlimit *old_limit);
 long emulate_getrlimit(int resource, struct rlimit *limit);
@@ -190,7 +189,7 @@ long emulate_personality(int persona);
 long emulate_prctl(int option, char *argument);
 
 // instructions.c
-void trap_instructions(void);
+void trap_instructions();
 bool emulate_instruction(greg_t *saved);
 
 // interfaces.c
@@ -200,7 +199,7 @@ long control_interface(unsigned request, void *argument);
 // loader.c
 long map_memory(long address, long size);
 long copy_auxiliary_vector(void *buffer, size_t size);
-_Noreturn void run_program(char **arguments, char **environment);
+[[noreturn]] void run_program(char **arguments, char **environment);
 long emulate_execve(char *path, char **arguments, char **environment);
 long emulate_brk(long end);
 
@@ -217,7 +216,7 @@ void update_backlog(Socket *listener);
 void queue_data(Socket *socket, const void *bytes, long size);
 void queue_datagram(Socket *socket, Address sender, const void *bytes, long size);
 void receive_packet(const char *kind, char *arguments);
-void send_packet(const char *pattern, ...) FORMATS(1);
+[[gnu::format(printf, 1, 2)]] void send_packet(const char *pattern, ...);
 void send_payload(const char *kind, long id, long number, const char *bytes, long size);
 
 // operands.c
@@ -251,26 +250,26 @@ long emulate_pselect6(int count, fd_set *readers, fd_set *writers, fd_set *error
 
 // process_files.c
 long open_process_file(const char *path);
-void send_process_files(void);
+void send_process_files();
 bool is_neighbor(int id);
 
 // processes.c
 Process *create_process(Process *parent);
 Process *find_process(int id);
 int to_simulated_id(int real_id);
-void finish_exec(void);
-_Noreturn void end_process(int wait_status);
+void finish_exec();
+[[noreturn]] void end_process(int wait_status);
 long emulate_exit_group(int code);
 bool is_selected(const Process *process, int selector);
 long emulate_wait4(int selector, int *status, int options, struct rusage *usage);
 long emulate_waitid(int type, int id, siginfo_t *info, int options, struct rusage *usage);
-long emulate_getpid(void);
+long emulate_getpid();
 long find_parent_id(const Process *process);
-long emulate_getppid(void);
+long emulate_getppid();
 long emulate_getpgid(int id);
 long emulate_setpgid(int id, int group);
 long emulate_getsid(int id);
-long emulate_setsid(void);
+long emulate_setsid();
 
 // random.c
 uint64_t next_random(uint64_t *state);
@@ -280,24 +279,24 @@ long fill_random(char *buffer, long size);
 // scheduler.c
 void switch_stack(void **save, void *load);
 long fork_onto_stack(long flags, void *load);
-void *prepare_stack(void *top, void (*function)(void));
+void *prepare_stack(void *top, void (*function)());
 void wake_thread(Thread *thread, long result);
-void wake_io_waiters(void);
+void wake_io_waiters();
 bool pass_turn(const Process *own);
 void await_turn(Process *own);
 void switch_from(Thread *own);
 long suspend(ThreadState state, Nanos deadline);
 long block(ThreadState state, Nanos deadline);
-void count_empty_poll(void);
+void count_empty_poll();
 void count_queries(int count);
 void count_repeated_query(const Call *call);
-void yield_after_wake(void);
-void sleep_if_busy(void);
+void yield_after_wake();
+void sleep_if_busy();
 void suspend_spinner(bool is_new_cycle);
-void end_long_turn(void);
-long emulate_sched_yield(void);
+void end_long_turn();
+long emulate_sched_yield();
 void interrupt_thread(Nanos duration);
-void maybe_stall(void);
+void maybe_stall();
 
 // shared_memory.c
 long emulate_shmget(key_t key, size_t size, int flags);
@@ -307,28 +306,28 @@ long emulate_shmctl(int id, int command, struct shmid_ds *status);
 
 // signal_frames.c
 void enter_handler(const SignalAction *action, const siginfo_t *info, SignalSet later_mask);
-long emulate_rt_sigreturn(void);
+long emulate_rt_sigreturn();
 long emulate_sigaltstack(const stack_t *stack, stack_t *old_stack);
 
 // signals.c
 siginfo_t describe_signal(int signal, int code, const Process *sender);
 long send_signal(Process *process, Thread *thread, siginfo_t info);
 void receive_signal(const char *arguments);
-void raise_broken_pipe(void);
-SignalSet list_pending_signals(void);
+void raise_broken_pipe();
+SignalSet list_pending_signals();
 void discard_signals(const Process *process, const Thread *thread, SignalSet signals);
 bool take_signal(SignalSet signals, siginfo_t *info);
-bool has_interrupting_signal(void);
-void end_if_killed(void);
+bool has_interrupting_signal();
+void end_if_killed();
 void set_blocked_signals(SignalSet signals);
 void use_temporary_mask(const SignalSet *mask);
 long allow_restart(long result);
-void deliver_signals(void);
+void deliver_signals();
 void deliver_fault(const siginfo_t *info);
 long emulate_rt_sigaction(int signal, const SignalAction *action, SignalAction *old_action);
 long emulate_rt_sigprocmask(int how, const SignalSet *signals, SignalSet *old_signals);
 long emulate_rt_sigpending(SignalSet *signals);
-long emulate_pause(void);
+long emulate_pause();
 long emulate_rt_sigsuspend(const SignalSet *mask);
 long emulate_rt_sigtimedwait(const SignalSet *signals, siginfo_t *result, const struct timespec *timeout);
 long emulate_kill(int selector, int signal);
@@ -338,14 +337,14 @@ long emulate_rt_sigqueueinfo(int id, int signal, const siginfo_t *details);
 long emulate_rt_tgsigqueueinfo(int process_id, int id, int signal, const siginfo_t *details);
 
 // simulator.c
-void connect_simulator(void);
+void connect_simulator();
 void flush_output(Output *output);
 void write_output(Output *output, const char *bytes, long size);
-void report(const char *pattern, ...) FORMATS(1);
-_Noreturn void end_node(void);
-_Noreturn void refuse(const char *pattern, ...) FORMATS(1);
-void await_response(void);
-bool feed_stdin(void);
+[[gnu::format(printf, 1, 2)]] void report(const char *pattern, ...);
+[[noreturn]] void end_node();
+[[noreturn, gnu::format(printf, 1, 2)]] void refuse(const char *pattern, ...);
+void await_response();
+bool feed_stdin();
 Nanos await_tick(Nanos wake, bool is_interrupted);
 
 // socket_options.c
@@ -364,7 +363,7 @@ long emulate_recvfrom(int fd, void *buffer, size_t size, int flags, struct socka
 long transfer_messages(int fd, struct mmsghdr *messages, unsigned count, int flags, const struct timespec *timeout);
 
 // sockets.c
-long refuse_sockets(void);
+long refuse_sockets();
 long emulate_socket(int family, int type_and_flags, int protocol);
 long await_socket(int fd, int flags, struct timeval timeout, Nanos *deadline);
 void ensure_bound(Socket *socket);
@@ -378,19 +377,19 @@ long emulate_getsockname(int fd, struct sockaddr *name, socklen_t *size);
 long emulate_getpeername(int fd, struct sockaddr *name, socklen_t *size);
 
 // spins.c
-#define SPIN_SIGNAL SIGURG  // ignored by default, as it must be during an exec
+constexpr int SPIN_SIGNAL = SIGURG;  // ignored by default, as it must be during an exec
 enum { TRAP_FLAG = 1 << 8 };
 void end_steps(greg_t *saved);
 bool follow_step(const siginfo_t *info, ucontext_t *context);
 void follow_spin_timer(const siginfo_t *info, greg_t *saved);
-void watch_for_spin(void);
-void start_spin_timers(void);
+void watch_for_spin();
+void start_spin_timers();
 
 // start.c
 long require(long result, const char *problem);
 // End the run without a verdict if the runtime's own state is wrong. For what a program can cause, use `refuse`.
 #define ASSERT(condition) ((condition) ? 0 : require(-ENOTRECOVERABLE, "assertion failed: " #condition))
-_Noreturn void exit_runtime(void);
+[[noreturn]] void exit_runtime();
 void read_setting(const char *name, const char *value);
 
 // text.c
@@ -401,7 +400,7 @@ const char *skip_prefix(const char *text, const char *prefix);
 bool is_same_text(const char *one, const char *other);
 long take_number(const char **cursor);
 long format_list(char *buffer, long size, const char *pattern, va_list values);
-long format(char *buffer, long size, const char *pattern, ...) FORMATS(3);
+[[gnu::format(printf, 3, 4)]] long format(char *buffer, long size, const char *pattern, ...);
 char *encode_bytes(char *cursor, const char *bytes, long size);
 char *encode_base64(char *buffer, const char *text);
 long decode_base64(char *bytes, const char *text);
@@ -411,10 +410,10 @@ Thread *create_thread(Process *process);
 void remove_thread(Thread *thread);
 Thread *find_thread(int id);
 long emulate_clone(long flags, long stack, int *parent_id, int *child_id, long tls);
-long emulate_fork(void);
+long emulate_fork();
 void check_robust_mutexes(const Thread *thread);
 long emulate_exit(int code);
-long emulate_gettid(void);
+long emulate_gettid();
 long emulate_set_tid_address(int *address);
 long emulate_set_robust_list(void **head);
 long emulate_arch_prctl(int option, long *value);
@@ -422,7 +421,7 @@ long emulate_arch_prctl(int option, long *value);
 // timers.c
 Timer *create_timer(TimerKind kind, int clock);
 void remove_timers(const Process *process, TimerKind kind);
-Nanos expire_timers(void);
+Nanos expire_timers();
 long get_timer(const Timer *timer, struct itimerspec *value);
 long set_timer(Timer *timer, int flags, const struct itimerspec *value, struct itimerspec *old_value);
 long emulate_alarm(unsigned seconds);
@@ -436,7 +435,7 @@ long emulate_timer_getoverrun(int id);
 long emulate_timer_delete(int id);
 
 // transfers.c
-void maybe_stall_at_file(void);
+void maybe_stall_at_file();
 long emulate_readv(int fd, const struct iovec *parts, int count);
 long emulate_writev(int fd, const struct iovec *parts, int count);
 long emulate_preadv2(int fd, const struct iovec *parts, int count, long offset, long unused, int flags);
@@ -449,11 +448,11 @@ long emulate_sendfile(int target, int source, off_t *offset, size_t size);
 // traps.c
 bool is_runtime_code(long address);
 stack_t find_runtime_stack(const Thread *thread);
-_Noreturn void resume_program(void);
-void trap_system_calls(void);
-void install_traps(void);
+[[noreturn]] void resume_program();
+void trap_system_calls();
+void install_traps();
 
 // vdso.c
-long map_vdso(void);
+long map_vdso();
 
 #pragma GCC visibility pop

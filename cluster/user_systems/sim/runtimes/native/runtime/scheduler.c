@@ -42,7 +42,7 @@ __asm__(
     "  ret\n");
 
 // Return a stack pointer below `top` from which switch_stack returns into `function`.
-void *prepare_stack(void *top, void (*function)(void)) {
+void *prepare_stack(void *top, void (*function)()) {
     void **stack = (void **)((long)top & -16L) - 2;  // aligned as after a call
     *stack = function;
     return stack - 6;
@@ -56,7 +56,7 @@ void wake_thread(Thread *thread, long result) {
 }
 
 // The kernel keeps pipes, locks and epoll sets. After any change to one, each waiting thread checks its own again.
-void wake_io_waiters(void) {
+void wake_io_waiters() {
     node->progress++;
     EACH_THREAD (thread) {
         if (thread->state == AWAITS_IO) wake_thread(thread, 0);
@@ -64,7 +64,7 @@ void wake_io_waiters(void) {
 }
 
 // End the waits that have timed out, and return the next deadline.
-static Nanos expire_waits(void) {
+static Nanos expire_waits() {
     Nanos next = expire_timers();
     EACH_THREAD (thread) {
         if (thread->state == FREE || thread->state == READY) continue;
@@ -84,8 +84,8 @@ static bool is_java_compiler(const Thread *thread) {
 }
 
 // Return a random ready thread in a run with stalls, and otherwise the one that has been ready longest.
-static Thread *choose_ready_thread(void) {
-    Thread *chosen = NULL;
+static Thread *choose_ready_thread() {
+    Thread *chosen = nullptr;
     int count = 0;
     EACH_THREAD (thread) {
         if (thread->state != READY || thread->process->is_suspended || thread->process->is_stopped) continue;
@@ -101,7 +101,7 @@ static Thread *choose_ready_thread(void) {
     return chosen;
 }
 
-static bool wake_busy_threads(void) {
+static bool wake_busy_threads() {
     bool has_woken = false;
     EACH_THREAD (thread) {
         bool may_end_polling = thread->state == BUSY && thread->seen_progress != node->progress;
@@ -131,7 +131,7 @@ static void begin_next_turn(Nanos wake) {
     feed_stdin();
 }
 
-static Thread *choose_next_thread(void) {
+static Thread *choose_next_thread() {
     for (;;) {
         Nanos wake = expire_waits();
         Thread *thread = choose_ready_thread();
@@ -199,7 +199,7 @@ long block(ThreadState state, Nanos deadline) {
     return suspend(state, deadline);
 }
 
-void count_empty_poll(void) {
+void count_empty_poll() {
     node->thread->poll_count += settings->empty_poll_weight;
 }
 
@@ -243,7 +243,7 @@ static bool charge_as_batch(const Thread *thread) {
 }
 
 // Let time pass in a loop that polls without ever waiting. The sleep ends early if anything else happens.
-void sleep_if_busy(void) {
+void sleep_if_busy() {
     Thread *own = node->thread;
     if (own->poll_count < settings->busy_polls) return;
     if (is_java_compiler(own)) {
@@ -289,7 +289,7 @@ void suspend_spinner(bool is_new_cycle) {
 }
 
 // Let a thread that has just been woken from a futex run first, if it might otherwise never get its chance.
-void yield_after_wake(void) {
+void yield_after_wake() {
     // A loop that polls under a lock is always preempted while it holds the lock.
     bool should_yield = node->now < node->thread->busy_until;
     EACH_THREAD (other)
@@ -298,13 +298,13 @@ void yield_after_wake(void) {
 }
 
 // Let time pass in a node that is never idle although no thread polls, as when two threads keep waking each other.
-void end_long_turn(void) {
+void end_long_turn() {
     if (++node->call_count < settings->turn_calls_max) return;
     begin_next_turn(node->now + settings->busy_sleep_max);
     suspend(READY, NEVER);
 }
 
-long emulate_sched_yield(void) {
+long emulate_sched_yield() {
     count_empty_poll();
     suspend(READY, NEVER);
     return 0;
@@ -323,7 +323,7 @@ static bool is_stall_skipped(long number) {
 }
 
 // Sometimes suspend the current thread briefly, as the kernel's scheduler would.
-void maybe_stall(void) {
+void maybe_stall() {
     Thread *own = node->thread;
     if (!settings->stall_percent || !node->has_ticked || node->thread_slots == 1) return;
     if (own->stall_count >= settings->stalls_max || random_below(100) >= settings->stall_percent) return;

@@ -2,7 +2,7 @@
 // node, and no other node or run can see it. Its ID is its slot.
 #include "runtime.h"
 
-#define SEGMENT_BYTES_MAX (16L << 30)  // more than the simulated host's memory, and than the state itself
+constexpr long SEGMENT_BYTES_MAX = 16L << 30;  // more than the simulated host's memory, and than the state itself
 
 static long find_segment_offset(int id) {
     return (id + 1) * SEGMENT_BYTES_MAX;
@@ -11,14 +11,14 @@ static long find_segment_offset(int id) {
 static int count_attachments(int id) {
     int count = 0;
     EACH_PROCESS (process)
-        count += process->segments[id] != NULL;
+        count += process->segments[id] != nullptr;
     return count;
 }
 
 static Segment *find_segment(unsigned id) {
-    if (id >= SHARED_SEGMENTS_MAX) return NULL;
+    if (id >= SHARED_SEGMENTS_MAX) return nullptr;
     Segment *segment = &node->segments[id];
-    return segment->size && (!segment->is_removed || count_attachments(id)) ? segment : NULL;
+    return segment->size && (!segment->is_removed || count_attachments(id)) ? segment : nullptr;
 }
 
 long emulate_shmget(key_t key, size_t size, int flags) {
@@ -54,7 +54,7 @@ long emulate_shmat(int id, void *address, int flags) {
 long emulate_shmdt(const void *address) {
     for (int id = 0; address && id < SHARED_SEGMENTS_MAX; id++) {
         if (current_process()->segments[id] != address) continue;
-        current_process()->segments[id] = NULL;
+        current_process()->segments[id] = nullptr;
         return KERNEL(munmap, address, node->segments[id].size);
     }
     return -EINVAL;

@@ -62,14 +62,14 @@ void enter_handler(const SignalAction *action, const siginfo_t *info, SignalSet 
     saved[REG_EFL] &= ~DIRECTION_FLAG;
 }
 
-long emulate_rt_sigreturn(void) {
+long emulate_rt_sigreturn() {
     Thread *own = node->thread;
     mcontext_t *saved = &own->context->uc_mcontext;
     const ucontext_t *interrupted = (ucontext_t *)saved->gregs[REG_RSP];  // the handler has popped the return address
     memcpy(saved->fpregs, interrupted->uc_mcontext.fpregs, measure_float_state(own->context));
     memcpy(saved->gregs, interrupted->uc_mcontext.gregs, sizeof(gregset_t));
     set_blocked_signals(*(const SignalSet *)&interrupted->uc_sigmask);
-    own->call.rule = NULL;  // the restored %rax is not a call's result
+    own->call.rule = nullptr;  // the restored %rax is not a call's result
     resume_program();
 }
 

@@ -34,7 +34,7 @@ static bool accepts(const Thread *thread, int signal) {
 
 // Like the kernel, prefer the main thread.
 static Thread *choose_receiver(const Process *process, int signal) {
-    Thread *receiver = NULL;
+    Thread *receiver = nullptr;
     EACH_THREAD (thread) {
         if (thread->process == process && accepts(thread, signal) && (!receiver || thread->id == process->id)) {
             receiver = thread;
@@ -52,7 +52,7 @@ static bool is_already_pending(const Process *process, const Thread *thread, con
     return false;
 }
 
-// Send a signal to one thread, or to any thread of the process if that is NULL.
+// Send a signal to one thread, or to any thread of the process if that is nullptr.
 long send_signal(Process *process, Thread *thread, siginfo_t info) {
     int signal = info.si_signo;
     if (signal < 0 || signal > SIGNALS_MAX) return -EINVAL;
@@ -65,7 +65,7 @@ long send_signal(Process *process, Thread *thread, siginfo_t info) {
     if (node->pending_count == PENDING_SIGNALS_MAX) refuse("more than %ld pending signals", (long)PENDING_SIGNALS_MAX);
     // SIGKILL is for whichever thread would run next.
     node->pending[node->pending_count++] =
-        (PendingSignal){process, signal == SIGKILL ? NULL : thread, info, is_for_any_thread};
+        (PendingSignal){process, signal == SIGKILL ? nullptr : thread, info, is_for_any_thread};
     if (thread && thread->state != READY && accepts(thread, signal)) wake_thread(thread, -EINTR);
     if (process->event_fds_end) wake_io_waiters();  // for a signalfd
     return 0;
@@ -80,11 +80,11 @@ void receive_signal(const char *arguments) {
     if (signal == SIGSTOP) {
         process->is_stopped = true;
     } else {
-        send_signal(process, NULL, describe_signal(signal, SI_USER, NULL));
+        send_signal(process, nullptr, describe_signal(signal, SI_USER, nullptr));
     }
 }
 
-void raise_broken_pipe(void) {
+void raise_broken_pipe() {
     send_signal(current_process(), node->thread, describe_signal(SIGPIPE, SI_USER, current_process()));
 }
 
@@ -92,7 +92,7 @@ static bool is_for_current_thread(const PendingSignal *pending) {
     return pending->process == current_process() && (!pending->thread || pending->thread == node->thread);
 }
 
-SignalSet list_pending_signals(void) {
+SignalSet list_pending_signals() {
     SignalSet signals = 0;
     for (const PendingSignal *each = node->pending; each < node->pending + node->pending_count; each++) {
         if (is_for_current_thread(each)) signals |= signal_bit(each->info.si_signo);
@@ -105,7 +105,7 @@ static void remove_pending(PendingSignal *pending) {
     memcpy(pending, pending + 1, (node->pending + node->pending_count - pending) * sizeof *pending);
 }
 
-// Discard the signals that are pending for one thread, or for all of them if that is NULL.
+// Discard the signals that are pending for one thread, or for all of them if that is nullptr.
 void discard_signals(const Process *process, const Thread *thread, SignalSet signals) {
     for (int i = node->pending_count - 1; i >= 0; i--) {
         PendingSignal *each = &node->pending[i];
@@ -128,7 +128,7 @@ bool take_signal(SignalSet signals, siginfo_t *info) {
 }
 
 // Return whether a signal must end the thread's wait. One that is ignored was pending only because it was blocked.
-bool has_interrupting_signal(void) {
+bool has_interrupting_signal() {
     siginfo_t info;
     for (int signal; (signal = __builtin_ffsl(list_pending_signals() & ~node->thread->blocked));) {
         if (!is_ignored(current_process(), signal)) return true;
@@ -137,7 +137,7 @@ bool has_interrupting_signal(void) {
     return false;
 }
 
-void end_if_killed(void) {
+void end_if_killed() {
     if (list_pending_signals() & signal_bit(SIGKILL)) end_process(SIGKILL);
 }
 
@@ -182,7 +182,7 @@ static void run_action(const siginfo_t *info) {
 }
 
 // The thread was chosen for these signals of its process, but now blocks them, in a handler or after sigwait.
-static void pass_on_signals(void) {
+static void pass_on_signals() {
     for (PendingSignal *each = node->pending; each < node->pending + node->pending_count; each++) {
         if (each->thread != node->thread || !each->is_for_any_thread) continue;
         each->thread = choose_receiver(each->process, each->info.si_signo);
@@ -190,7 +190,7 @@ static void pass_on_signals(void) {
     }
 }
 
-void deliver_signals(void) {
+void deliver_signals() {
     Thread *own = node->thread;
     siginfo_t info;
     while (take_signal(~own->blocked, &info)) {
@@ -217,7 +217,7 @@ long emulate_rt_sigaction(int signal, const SignalAction *action, SignalAction *
     Process *process = current_process();
     SignalAction previous = process->actions[signal];
     if (action) process->actions[signal] = *action;
-    if (action && is_ignored(process, signal)) discard_signals(process, NULL, signal_bit(signal));
+    if (action && is_ignored(process, signal)) discard_signals(process, nullptr, signal_bit(signal));
     if (old_action) *old_action = previous;
     return 0;
 }
@@ -239,7 +239,7 @@ long emulate_rt_sigpending(SignalSet *signals) {
     return 0;
 }
 
-long emulate_pause(void) {
+long emulate_pause() {
     return block(AWAITS_TIME, NEVER);
 }
 
@@ -270,7 +270,7 @@ static long signal_processes(int selector, siginfo_t info) {
         return 0;
     }
     EACH_PROCESS (process) {
-        if (is_selected(process, selector)) result = send_signal(process, NULL, info);
+        if (is_selected(process, selector)) result = send_signal(process, nullptr, info);
     }
     if (result != -ESRCH || !is_neighbor(selector)) return result;
     send_packet("signal %ld %ld", (long)selector, (long)info.si_signo);

@@ -3,7 +3,7 @@
 
 // Move a standard stream to `private_fd`, and put one end of a new pipe in its place.
 static void replace_by_pipe(int fd, int private_fd, int other_end_fd) {
-    int ends[2] = {0};
+    int ends[2] = {};
     require(KERNEL(pipe, ends), "the runtime cannot create a pipe");
     int own_end = fd == STDIN_FILENO ? 0 : 1;
     move_descriptor(fd, private_fd);
@@ -14,7 +14,7 @@ static void replace_by_pipe(int fd, int private_fd, int other_end_fd) {
 // Give the program a pipe that stays empty. Polling the real one would show how fast the simulator reads it.
 static void connect_output(Output *output, int fd, int private_fd, int reader_fd) {
     replace_by_pipe(fd, private_fd, reader_fd);
-    struct stat status = {0};
+    struct stat status = {};
     KERNEL(fstat, fd, &status);
     output->inode = status.st_ino;
     output->device = status.st_dev;
@@ -22,7 +22,7 @@ static void connect_output(Output *output, int fd, int private_fd, int reader_fd
 }
 
 // Take over the real stdin, and give the program a pipe that carries only its messages.
-void connect_simulator(void) {
+void connect_simulator() {
     replace_by_pipe(STDIN_FILENO, TICKS_FD, STDIN_WRITER_FD);
     KERNEL(fcntl, STDIN_WRITER_FD, F_SETFL, O_NONBLOCK);
     if (settings->logs_stdout)
@@ -52,7 +52,7 @@ void write_output(Output *output, const char *bytes, long size) {
     }
 }
 
-static void flush_outputs(void) {
+static void flush_outputs() {
     flush_output(&node->errors);  // first, because a report on stdout ends the turn
     flush_output(&node->output);
 }
@@ -71,7 +71,7 @@ void report(const char *pattern, ...) {
 }
 
 // Kill all of the node's processes. The last report must say why.
-_Noreturn void end_node(void) {
+[[noreturn]] void end_node() {
     flush_outputs();
     long own_id = KERNEL(getpid, 0);
     EACH_PROCESS (process) {
@@ -81,7 +81,7 @@ _Noreturn void end_node(void) {
 }
 
 // End the run without a verdict. An error code instead could make a correct program fail.
-_Noreturn void refuse(const char *pattern, ...) {
+[[noreturn]] void refuse(const char *pattern, ...) {
     char feature[200];
     va_list values;
     va_start(values, pattern);
@@ -101,14 +101,14 @@ static long receive(char *buffer, long size) {
 }
 
 // Hold the whole node until the simulator has responded to the last report.
-void await_response(void) {
+void await_response() {
     flush_outputs();
     for (char byte = 0; byte != '\n';)
         receive(&byte, 1);
 }
 
 // Move messages into the program's stdin, as far as they fit. Return whether any did.
-bool feed_stdin(void) {
+bool feed_stdin() {
     long size = node->input_end - node->input_start;
     long written = size ? KERNEL(write, STDIN_WRITER_FD, node->input + node->input_start, size) : 0;
     if (written <= 0) return false;
@@ -123,6 +123,7 @@ static long receive_line(long offset) {
     do {
         if (offset == INPUT_BYTES_MAX) refuse("more than %ld MiB of unread input", (long)INPUT_BYTES_MAX >> 20);
         if (offset == node->input_end) node->input_end += receive(node->input + offset, INPUT_BYTES_MAX - offset);
+        // cppcheck-suppress arrayIndexOutOfBoundsCond ; `refuse` does not return
     } while (node->input[offset++] != '\n');
     return offset;
 }

@@ -28,7 +28,7 @@ static void copy_message(const struct msghdr *message, long offset, char *bytes,
 }
 
 static char *gather_payload(const struct msghdr *message, long offset, long size) {
-    static _Alignas(long) char payload[PAYLOAD_BYTES];
+    alignas(long) static char payload[PAYLOAD_BYTES];
     copy_message(message, offset, payload, size, false);
     return payload;
 }
@@ -107,7 +107,7 @@ static long receive_stream(int fd, Socket *socket, struct msghdr *message, int f
 }
 
 static Datagram peek_datagram(const Socket *socket) {
-    Datagram datagram = {0};
+    Datagram datagram = {};
     if (count_unread(socket)) memcpy(&datagram, socket->buffer + socket->start, sizeof datagram);
     return datagram;
 }

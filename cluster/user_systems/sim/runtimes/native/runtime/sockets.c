@@ -6,7 +6,7 @@
 
 enum { SOCKET_FLAGS = SOCK_CLOEXEC | SOCK_NONBLOCK };
 
-long refuse_sockets(void) {
+long refuse_sockets() {
     refuse("sockets (%s)", current_call_name());
 }
 
@@ -114,13 +114,13 @@ long emulate_listen(int fd, unsigned backlog) {
 }
 
 static Socket *take_oldest_connection(Socket *listener) {
-    Socket *oldest = NULL;
+    Socket *oldest = nullptr;
     EACH_SOCKET (socket) {
         if (socket->listener == listener && (!oldest || socket->id < oldest->id)) oldest = socket;
     }
-    ASSERT((oldest != NULL) == (listener->queued_count > 0));
+    ASSERT((oldest != nullptr) == (listener->queued_count > 0));
     if (oldest) {
-        oldest->listener = NULL;
+        oldest->listener = nullptr;
         listener->queued_count--;
         update_backlog(listener);
     }

@@ -25,9 +25,9 @@ enum {
     // A search would disturb a user who steps in gdb, so the first one waits until the node seems to hang.
     DEBUGGED_TICKS_MIN = 64,
 };
-#define SLOW_TICK (10 * MILLISECOND)  // of CPU time
-#define FAST_TICK (50 * MICROSECOND)  // of real time, because the kernel checks CPU timers too rarely
-#define HASH_FACTOR 0x9e3779b97f4a7c15
+constexpr Nanos SLOW_TICK = 10 * MILLISECOND;  // of CPU time
+constexpr Nanos FAST_TICK = 50 * MICROSECOND;  // of real time, because the kernel checks CPU timers too rarely
+constexpr uint64_t HASH_FACTOR = 0x9e3779b97f4a7c15;
 
 typedef enum { RUNNING, SEARCHING, APPROACHING, RECHECKING } StepMode;
 
@@ -95,7 +95,7 @@ static void set_fast_timer(Nanos delay) {
     KERNEL(timer_settime, watch.fast_timer, 0, &(struct itimerspec){.it_value = to_timespec(delay)});
 }
 
-static _Noreturn void park(ucontext_t *context) {
+[[noreturn]] static void park(ucontext_t *context) {
     Thread *own = node->thread;
     end_steps(context->uc_mcontext.gregs);
     own->context = context;
@@ -206,7 +206,7 @@ bool follow_step(const siginfo_t *info, ucontext_t *context) {
     return true;
 }
 
-static bool is_debugged(void) {
+static bool is_debugged() {
     char status[512] = "";
     long fd = KERNEL(open, "/proc/self/status", O_RDONLY);
     KERNEL(read, fd, status, sizeof status - 1);
@@ -232,7 +232,7 @@ void follow_spin_timer(const siginfo_t *info, greg_t *saved) {
 }
 
 // Prepare for the return to the program.
-void watch_for_spin(void) {
+void watch_for_spin() {
     Spin *spin = &node->thread->spin;
     greg_t *saved = node->thread->context->uc_mcontext.gregs;
     watch.quiet_ticks = watch.fast_delay = 0;
@@ -247,7 +247,7 @@ void watch_for_spin(void) {
 }
 
 // Without the timers, which a limit on pending signals can forbid, a spin is a hang.
-void start_spin_timers(void) {
+void start_spin_timers() {
     if (current_process()->is_vforked) return;  // `watch` is still the parent's
     struct sigevent event = {.sigev_signo = SPIN_SIGNAL};
     KERNEL(timer_create, CLOCK_THREAD_CPUTIME_ID, &event, &watch.slow_timer);

@@ -4,8 +4,7 @@
 
 #include "runtime.h"
 
-#define SETTING(name) \
-    { #name, offsetof(Settings, name) }
+#define SETTING(name) {#name, offsetof(Settings, name)}
 static const struct {
     const char *name;
     size_t offset;
@@ -64,7 +63,7 @@ long require(long result, const char *problem) {
     exit_runtime();
 }
 
-_Noreturn void exit_runtime(void) {
+[[noreturn]] void exit_runtime() {
     for (;;)
         KERNEL(exit_group, 1);
 }
@@ -106,11 +105,11 @@ static long set_limit(int resource, rlim_t value) {
     return KERNEL(setrlimit, resource, &limit);
 }
 
-static long map_state(void) {
+static long map_state() {
     return KERNEL(mmap, node, sizeof *node, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, STATE_FD);
 }
 
-static _Noreturn void create_node(char **words, char **environment) {
+[[noreturn]] static void create_node(char **words, char **environment) {
     require(KERNEL(personality, ADDR_NO_RANDOMIZE), "this container or sandbox forbids turning off ASLR");
     // The stack limit decides where the kernel maps libraries.
     require(set_limit(RLIMIT_STACK, STACK_BYTES), "the hard limit on the stack size is below 8 MiB");
@@ -123,7 +122,7 @@ static _Noreturn void create_node(char **words, char **environment) {
     for (; !is_same_text(*words, "--"); words += 2)
         read_setting(words[0], words[1]);
 
-    struct timespec real_time = {0};
+    struct timespec real_time = {};
     KERNEL(clock_gettime, CLOCK_REALTIME_COARSE, &real_time);  // the clock of file times
     if (!settings->real_start) settings->real_start = from_timespec(&real_time);
     node->now = node->tick = settings->start;
@@ -134,13 +133,13 @@ static _Noreturn void create_node(char **words, char **environment) {
     connect_simulator();
     is_connected = true;
     set_limit(RLIMIT_NOFILE, DESCRIPTORS_MAX);
-    node->thread = create_thread(create_process(NULL));
+    node->thread = create_thread(create_process(nullptr));
     require(emulate_execve(words[1], words + 1, environment), "the program or its interpreter cannot be executed");
     exit_runtime();
 }
 
-// The kernel's initial stack holds argc, the arguments and the environment. A NULL ends each list.
-__attribute__((used)) static _Noreturn void start_runtime(long *stack) {
+// The kernel's initial stack holds argc, the arguments and the environment. A null pointer ends each list.
+[[gnu::used, noreturn]] static void start_runtime(long *stack) {
     char **arguments = (char **)(stack + 1);
     char **environment = arguments + stack[0] + 1;
     if (map_state() < 0) create_node(arguments + 1, environment);

@@ -6,20 +6,20 @@
 #include "kernel.h"
 
 typedef int64_t Nanos;
-#define MICROSECOND 1000L
-#define MILLISECOND 1000000L
-#define SECOND 1000000000L
-#define CLOCK_TICK (10 * MILLISECOND)
-#define NEVER INT64_MAX
+constexpr Nanos MICROSECOND = 1'000;
+constexpr Nanos MILLISECOND = 1'000'000;
+constexpr Nanos SECOND = 1'000'000'000;
+constexpr Nanos CLOCK_TICK = 10 * MILLISECOND;
+constexpr Nanos NEVER = INT64_MAX;
 
 // Programs hash and sort addresses, so none may depend on the host. These are in the range that sanitizers leave to
 // the program. The runtime's own code is above them (see build.py).
-#define PROGRAM_ADDRESS 0x555555554000
-#define HEAP_ADDRESS 0x558000000000
-#define STACK_ADDRESS 0x560000000000
-#define VDSO_ADDRESS 0x560080000000
-#define STATE_ADDRESS 0x560100000000
-#define RUNTIME_STACKS_ADDRESS 0x560300000000
+constexpr long PROGRAM_ADDRESS = 0x555555554000;
+constexpr long HEAP_ADDRESS = 0x558000000000;
+constexpr long STACK_ADDRESS = 0x560000000000;
+constexpr long VDSO_ADDRESS = 0x560080000000;
+constexpr long STATE_ADDRESS = 0x560100000000;
+constexpr long RUNTIME_STACKS_ADDRESS = 0x560300000000;
 
 // Untouched memory costs nothing, so these are far above what a node needs. Exceeding one is reported as a limit.
 enum {
@@ -75,7 +75,7 @@ typedef struct {
 // A host and a port. A host is an IPv4 address, or one of these. sim/servers/addresses.py has the same values.
 typedef int64_t Address;
 enum { ANY_IPV4, ANY_HOST, ANY_IPV6, LOOPBACK_IPV6, FOREIGN_HOST, PRIVATE_HOST = 0x0a000001 };
-#define FIRST_UNIX_HOST (1L << 32)
+constexpr long FIRST_UNIX_HOST = 1L << 32;
 
 enum {
     SOCKET_BYTES = 1 << 20,  // of the order of what Linux buffers on loopback, which some programs rely on
@@ -229,7 +229,7 @@ typedef struct {
 
 typedef struct {
     Process *process;
-    Thread *thread;  // NULL while every thread blocks the signal
+    Thread *thread;  // nullptr while every thread blocks the signal
     siginfo_t info;
     bool is_for_any_thread;
 } PendingSignal;
@@ -238,7 +238,7 @@ typedef enum { TIMER_FREE, TIMER_ALARM, TIMER_POSIX, TIMER_FILE } TimerKind;
 
 typedef struct {
     TimerKind kind;
-    Process *process;  // NULL for a file, which processes can share
+    Process *process;  // nullptr for a file, which processes can share
     int clock;
     Nanos deadline;
     bool is_deadline_a_date;

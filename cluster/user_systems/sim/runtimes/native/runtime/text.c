@@ -22,10 +22,10 @@ long text_length(const char *text) {
     return length;
 }
 
-// Return the rest of `text` after `prefix`, or NULL if it starts differently.
+// Return the rest of `text` after `prefix`, or nullptr if it starts differently.
 const char *skip_prefix(const char *text, const char *prefix) {
     while (*prefix) {
-        if (*text++ != *prefix++) return NULL;
+        if (*text++ != *prefix++) return nullptr;
     }
     return text;
 }

@@ -35,10 +35,10 @@ Thread *find_thread(int id) {
     EACH_THREAD (thread) {
         if (thread->state != FREE && thread->id == id) return thread;
     }
-    return NULL;
+    return nullptr;
 }
 
-static _Noreturn void begin_thread(void) {
+[[noreturn]] static void begin_thread() {
     Thread *own = node->thread;
     if (own->id_to_set) *own->id_to_set = own->id;
     if (!own->process->real_id) {
@@ -92,8 +92,8 @@ long emulate_clone(long flags, long stack, int *parent_id, int *child_id, long t
     return id;
 }
 
-long emulate_fork(void) {
-    return emulate_clone(is_call(SYS_vfork) ? VFORK_FLAGS : FORK_FLAGS, 0, NULL, NULL, 0);
+long emulate_fork() {
+    return emulate_clone(is_call(SYS_vfork) ? VFORK_FLAGS : FORK_FLAGS, 0, nullptr, nullptr, 0);
 }
 
 // The kernel would pass a dead thread's robust mutexes on. Their list is circular.
@@ -123,7 +123,7 @@ long emulate_exit(int code) {
     __builtin_unreachable();
 }
 
-long emulate_gettid(void) {
+long emulate_gettid() {
     return node->thread->id;
 }
 

@@ -26,9 +26,9 @@ static void expire(Timer *timer) {
     if (timer->kind == TIMER_FILE) {
         wake_io_waiters();
     } else if (timer->kind == TIMER_ALARM) {
-        send_signal(timer->process, NULL, describe_signal(SIGALRM, SI_KERNEL, NULL));
+        send_signal(timer->process, nullptr, describe_signal(SIGALRM, SI_KERNEL, nullptr));
     } else {
-        siginfo_t info = describe_signal(timer->signal, SI_TIMER, NULL);
+        siginfo_t info = describe_signal(timer->signal, SI_TIMER, nullptr);
         info.si_timerid = timer - node->timers;
         info.si_value = timer->value;
         Thread *thread = find_thread(timer->thread_id);
@@ -37,7 +37,7 @@ static void expire(Timer *timer) {
 }
 
 // Fire the timers that are due, and return the next deadline.
-Nanos expire_timers(void) {
+Nanos expire_timers() {
     Nanos next = NEVER;
     EACH_TIMER (timer) {
         if (timer->kind == TIMER_FREE) continue;
@@ -78,7 +78,7 @@ long set_timer(Timer *timer, int flags, const struct itimerspec *value, struct i
     return 0;
 }
 
-static Timer *find_alarm(void) {
+static Timer *find_alarm() {
     EACH_TIMER (timer) {
         if (timer->kind == TIMER_ALARM && timer->process == current_process()) return timer;
     }
@@ -117,9 +117,9 @@ long emulate_setitimer(int which, const struct itimerval *value, struct itimerva
 }
 
 static Timer *find_posix_timer(int id) {
-    if (id < 0 || id >= TIMERS_MAX) return NULL;
+    if (id < 0 || id >= TIMERS_MAX) return nullptr;
     Timer *timer = &node->timers[id];
-    return timer->kind == TIMER_POSIX && timer->process == current_process() ? timer : NULL;
+    return timer->kind == TIMER_POSIX && timer->process == current_process() ? timer : nullptr;
 }
 
 // Return how many further expirations the signal that is being delivered stands for.

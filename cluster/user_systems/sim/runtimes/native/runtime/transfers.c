@@ -23,7 +23,7 @@ static long attempt(const Call *call, int fd, long mode) {
 }
 
 static Nanos find_socket_deadline(const Transfer *transfer) {
-    struct timeval timeout = {0};
+    struct timeval timeout = {};
     socklen_t size = sizeof timeout;
     KERNEL(getsockopt, transfer->fd, SOL_SOCKET, transfer->is_write ? SO_SNDTIMEO : SO_RCVTIMEO, &timeout, &size);
     return from_timeval(&timeout) ? node->now + from_timeval(&timeout) : NEVER;
@@ -88,7 +88,7 @@ static long transfer_stream(const Transfer *transfer) {
 }
 
 // Sometimes stall a server's thread after a file call, but not between two state lines, which form one step.
-void maybe_stall_at_file(void) {
+void maybe_stall_at_file() {
     if (has_network() && node->state_line_tick != node->tick) maybe_stall();
 }
 
@@ -196,11 +196,11 @@ long emulate_writev(int fd, const struct iovec *parts, int count) {
     return run_transfer((Transfer){.fd = fd, .is_write = true, .parts = parts, .part_count = count});
 }
 
-long emulate_preadv2(int fd, const struct iovec *parts, int count, long offset, long unused, int flags) {
+long emulate_preadv2(int fd, const struct iovec *parts, int count, long, long, int flags) {
     return (flags & NO_WAIT_FLAG) ? -EOPNOTSUPP : emulate_readv(fd, parts, count);
 }
 
-long emulate_pwritev2(int fd, const struct iovec *parts, int count, long offset, long unused, int flags) {
+long emulate_pwritev2(int fd, const struct iovec *parts, int count, long, long, int flags) {
     if (flags & NO_WAIT_FLAG) return -EOPNOTSUPP;
     return emulate_writev(fd, parts, count);
 }

@@ -9,11 +9,11 @@
 // Not every C library's headers have these.
 enum { SET_SYSCALL_USER_DISPATCH = 59, HAS_RESTORER = 0x04000000, DISARM_ON_ENTRY = INT_MIN };
 
-extern char __executable_start[] __attribute__((visibility("hidden")));  // the linker marks the runtime's code
-extern char etext[] __attribute__((visibility("hidden")));
+[[gnu::visibility("hidden")]] extern char __executable_start[];  // the linker marks the runtime's code
+[[gnu::visibility("hidden")]] extern char etext[];
 
 // gdb recognizes a signal frame by this name and these exact instructions.
-void __restore_rt(void) __attribute__((visibility("hidden")));
+[[gnu::visibility("hidden")]] void __restore_rt();
 __asm__(
     ".text\n"
     "  nop\n"
@@ -38,13 +38,13 @@ stack_t find_runtime_stack(const Thread *thread) {
     return (stack_t){.ss_sp = start, .ss_flags = DISARM_ON_ENTRY, .ss_size = RUNTIME_STACK_BYTES};
 }
 
-_Noreturn void resume_program(void) {
+[[noreturn]] void resume_program() {
     Thread *thread = node->thread;
     sleep_if_busy();
     end_long_turn();
     deliver_signals();
     watch_for_spin();
-    thread->call.rule = NULL;
+    thread->call.rule = nullptr;
     if (thread->process->loaded_tls != thread->tls) {
         KERNEL(arch_prctl, ARCH_SET_FS, thread->tls);
         thread->process->loaded_tls = thread->tls;
@@ -53,7 +53,7 @@ _Noreturn void resume_program(void) {
     __builtin_unreachable();
 }
 
-static void on_system_call(int signal, siginfo_t *info, ucontext_t *context) {
+static void on_system_call(int, siginfo_t *info, ucontext_t *context) {
     greg_t *saved = context->uc_mcontext.gregs;
     bool is_64_bit = info->si_arch >> 31;
     if (!is_64_bit) refuse("a 32-bit system call");
@@ -100,11 +100,11 @@ static void on_fault(int signal, siginfo_t *info, ucontext_t *context) {
 }
 
 // Let a hung interpreter print its stacks (see hangs.py). A JVM does that in other threads, which need time slices.
-static _Noreturn void preempt_hung_thread(ucontext_t *context) {
+[[noreturn]] static void preempt_hung_thread(ucontext_t *context) {
     end_steps(context->uc_mcontext.gregs);
     node->thread->context = context;
-    Thread *receiver = dump_signal == SIGQUIT ? NULL : node->thread;  // Java threads block it
-    send_signal(current_process(), receiver, describe_signal(dump_signal, SI_USER, NULL));
+    Thread *receiver = dump_signal == SIGQUIT ? nullptr : node->thread;  // Java threads block it
+    send_signal(current_process(), receiver, describe_signal(dump_signal, SI_USER, nullptr));
     dump_signal = 0;
     node->now += MILLISECOND;
     suspend(READY, NEVER);
@@ -114,7 +114,7 @@ static _Noreturn void preempt_hung_thread(ucontext_t *context) {
     resume_program();
 }
 
-static void on_spin_timer(int signal, siginfo_t *info, ucontext_t *context) {
+static void on_spin_timer(int, siginfo_t *info, ucontext_t *context) {
     if (is_runtime_code(context->uc_mcontext.gregs[REG_RIP])) return;
     if (is_hung) preempt_hung_thread(context);
     follow_spin_timer(info, context->uc_mcontext.gregs);
@@ -122,14 +122,14 @@ static void on_spin_timer(int signal, siginfo_t *info, ucontext_t *context) {
 
 // The simulator signals the first process when the node hangs. The one that is running responds, and stays there
 // until the simulator sends it a signal for the program.
-static void on_hang(int signal, siginfo_t *info, ucontext_t *context) {
+static void on_hang(int signal, siginfo_t *, ucontext_t *context) {
     long real_id = current_process()->real_id;
     if (real_id != KERNEL(getpid, 0)) {
         if (real_id) KERNEL(kill, real_id, signal);
         return;
     }
     SignalSet dump_signals = signal_bit(SIGQUIT) | signal_bit(SIGABRT);
-    KERNEL(rt_sigprocmask, SIG_BLOCK, &dump_signals, NULL, sizeof dump_signals);
+    KERNEL(rt_sigprocmask, SIG_BLOCK, &dump_signals, 0, sizeof dump_signals);
     char name[2 * NAME_BYTES];
     char line[200];
     long size =
@@ -138,7 +138,7 @@ static void on_hang(int signal, siginfo_t *info, ucontext_t *context) {
     write_output(&node->errors, line, size);
     flush_output(&node->errors);
     while (dump_signal <= 0)
-        dump_signal = KERNEL(rt_sigtimedwait, &dump_signals, NULL, NULL, sizeof dump_signals);
+        dump_signal = KERNEL(rt_sigtimedwait, &dump_signals, 0, 0, sizeof dump_signals);
     is_hung = true;
     settings->run_ahead = node->now - node->tick + 10 * SECOND;  // no further tick will come
     settings->turn_calls_max = LONG_MAX;
@@ -147,11 +147,11 @@ static void on_hang(int signal, siginfo_t *info, ucontext_t *context) {
 static void set_real_handler(int signal, void *handler) {
     SignalSet blocked = signal_bit(SPIN_SIGNAL);  // it would cut the runtime's real calls short
     SignalAction action = {handler, SA_SIGINFO | SA_ONSTACK | SA_NODEFER | HAS_RESTORER, __restore_rt, blocked};
-    KERNEL(rt_sigaction, signal, &action, NULL, sizeof(SignalSet));
+    KERNEL(rt_sigaction, signal, &action, 0, sizeof(SignalSet));
 }
 
 // Set up what a child process does not inherit.
-void trap_system_calls(void) {
+void trap_system_calls() {
     current_process()->real_id = KERNEL(getpid, 0);
     KERNEL(prctl, PR_SET_PTRACER, settings->simulator_pid);  // Yama would not let the simulator's gdb attach
     start_spin_timers();
@@ -160,7 +160,7 @@ void trap_system_calls(void) {
             "the kernel is older than Linux 5.11, or sandboxed: it has no Syscall User Dispatch");
 }
 
-void install_traps(void) {
+void install_traps() {
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP};
     for (size_t i = 0; i < LENGTH(faults); i++)
         set_real_handler(faults[i], on_fault);
@@ -170,7 +170,7 @@ void install_traps(void) {
     set_real_handler(SIGPIPE, SIG_IGN);
     set_real_handler(SIGCHLD, SIG_IGN);  // the kernel then reaps the real children
     SignalSet none = 0;
-    KERNEL(rt_sigprocmask, SIG_SETMASK, &none, NULL, sizeof none);
+    KERNEL(rt_sigprocmask, SIG_SETMASK, &none, 0, sizeof none);
     stack_t stack = find_runtime_stack(node->thread);
     require(KERNEL(sigaltstack, &stack), "the kernel is too old, or sandboxed: it has no SS_AUTODISARM");
     trap_system_calls();

@@ -58,7 +58,7 @@ static long trap(long first, void *second, int number) {
 }
 
 // Only a trap can suspend the thread. A message node can stall at each read, because it makes few other calls.
-static bool needs_trap(void) {
+static bool needs_trap() {
     return !has_network() || node->thread->poll_count >= settings->busy_polls;
 }
 
@@ -76,7 +76,7 @@ static Elf64_Sym define_symbol(int name, long address) {
     return (Elf64_Sym){name, ELF64_ST_INFO(STB_GLOBAL, STT_FUNC), .st_shndx = 1, .st_value = address - VDSO_ADDRESS};
 }
 
-long map_vdso(void) {
+long map_vdso() {
     Vdso *vdso = memcpy((void *)map_memory(VDSO_ADDRESS, PAGE_BYTES), &VDSO, sizeof VDSO);
     vdso->symbols[1] = define_symbol(offsetof(VdsoNames, clock_gettime), (long)vdso_clock_gettime);
     vdso->symbols[2] = define_symbol(offsetof(VdsoNames, gettimeofday), (long)vdso_gettimeofday);

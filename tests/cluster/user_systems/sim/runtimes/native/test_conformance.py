@@ -38,7 +38,8 @@ FAMILIES = [
 ]
 # A static program differs in how it is loaded, sets up its threads and finds the vDSO.
 STATIC_IN_CI = ("threads", "processes", "clocks")
-C_FLAGS = ["-D_GNU_SOURCE", "-pthread", "-Wall", "-Wextra", "-Wno-unused-parameter"]
+C_FLAGS = ["-std=gnu23", "-D_GNU_SOURCE", "-pthread", "-Wall", "-Wextra"]
+CPP_FLAGS = ["-std=c++23", "-Wall", "-Wextra"]
 LINK_FLAGS = {"dynamic": [], "static": ["-static"], "sanitized": ["-fsanitize=address"]}
 TURNS_MAX = 5_000  # far more than any program needs, unless the runtime wakes it for nothing
 
@@ -50,10 +51,10 @@ def build(tmp_path_factory):
 
     @cache
     def build_program(source, linking="dynamic"):
-        compiler = "c++" if source.endswith(".cpp") else "cc"
+        compiler, flags = ("c++", CPP_FLAGS) if source.endswith(".cpp") else ("cc", C_FLAGS)
         compiled, program = folder / f"{source}.o", folder / f"{Path(source).stem}-{linking}"
         if not compiled.exists():
-            subprocess.run([compiler, *C_FLAGS, "-c", PROGRAMS_DIR / source, "-o", compiled], check=True)
+            subprocess.run([compiler, *flags, "-c", PROGRAMS_DIR / source, "-o", compiled], check=True)
         subprocess.run([compiler, "-pthread", *LINK_FLAGS[linking], compiled, "-o", program], check=True)
         return str(program)
 

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,20 +16,20 @@
 #define CHECK(condition) ((condition) ? (void)0 : fail(__FILE__, __LINE__, #condition))
 #define OK(call) CHECK((long)(call) >= 0)
 #define FAILS(call, error) CHECK((long)(call) == -1 && errno == error)
-#define CASE(name)                                              \
-    static void test_##name(void);                              \
-    __attribute__((constructor)) static void add_##name(void) { \
-        static Case entry = {#name, test_##name, NULL};         \
-        entry.next = cases;                                     \
-        cases = &entry;                                         \
-    }                                                           \
-    static void test_##name(void)
+#define CASE(name)                                         \
+    static void test_##name();                             \
+    [[gnu::constructor]] static void add_##name() {        \
+        static Case entry = {#name, test_##name, nullptr}; \
+        entry.next = cases;                                \
+        cases = &entry;                                    \
+    }                                                      \
+    static void test_##name()
 
 enum { SKIPPED = 77, TIMEOUT_MS = 10000, ALL_EVENTS = POLLIN | POLLPRI | POLLOUT | POLLRDHUP };
 
 typedef struct Case {
     const char *name;
-    void (*run)(void);
+    void (*run)();
     struct Case *next;
 } Case;
 
@@ -47,7 +46,7 @@ static Case *cases;
 static int listener, client, server;
 static char buffer[1 << 16];
 
-static _Noreturn void fail(const char *file, int line, const char *text) {
+[[noreturn]] static void fail(const char *file, int line, const char *text) {
     printf("FAILED %s:%d: %s (errno: %s)\n", basename(file), line, text, strerror(errno));
     exit(1);
 }
@@ -124,13 +123,13 @@ static inline void start_listener(const char *host) {
 }
 
 // Connect a new `client` to a new `server`, starting a listener if there is none.
-static inline void connect_pair(void) {
+static inline void connect_pair() {
     if (!listener) start_listener("127.0.0.1");
     client = dial(get_name(listener));
-    OK(server = accept(listener, NULL, NULL));
+    OK(server = accept(listener, nullptr, nullptr));
 }
 
-static inline void require_ipv6(void) {
+static inline void require_ipv6() {
     if (bind_to(socket(AF_INET6, SOCK_STREAM, 0), make_address("::1", 0))) exit(SKIPPED);
 }
 

@@ -28,7 +28,7 @@ CASE(mapped_addresses) {
     Address mapped = make_address("::ffff:127.0.0.1", get_port(listener));
     client = open_ipv6(false);
     CHECK(!connect_to(client, mapped) && same(get_peer(client), mapped));
-    CHECK(same(get_peer(accept(listener, NULL, NULL)), make_address("127.0.0.1", get_port(client))));
+    CHECK(same(get_peer(accept(listener, nullptr, nullptr)), make_address("127.0.0.1", get_port(client))));
     FAILS(bind_to(open_ipv6(false), mapped), EADDRINUSE);
     FAILS(bind_to(open_ipv6(true), mapped), EINVAL);
     FAILS(connect_to(open_ipv6(true), mapped), ENETUNREACH);
@@ -45,19 +45,19 @@ CASE(dual_stack) {
     CHECK(!set_option(only4, SOL_SOCKET, SO_REUSEADDR, 1) && !bind_to(only4, v4) && !listen(only4, 16));
     CHECK(!close(only4) && !close(only6) && !listen(listener, 16));
     client = dial(v4);
-    CHECK(same(get_peer(accept(listener, NULL, NULL)), make_address("::ffff:127.0.0.1", get_port(client))));
+    CHECK(same(get_peer(accept(listener, nullptr, nullptr)), make_address("::ffff:127.0.0.1", get_port(client))));
     client = dial(v6);
-    server = accept(listener, NULL, NULL);
+    server = accept(listener, nullptr, nullptr);
     CHECK(same(get_name(server), v6) && same(get_peer(server), make_address("::1", get_port(client))));
     CHECK(writes(client, "x") && reads(server, "x"));
 }
 
 static bool resolves_localhost(int family, int flags) {
     struct addrinfo hints = {.ai_flags = flags, .ai_family = family, .ai_socktype = SOCK_STREAM}, *entry;
-    if (getaddrinfo("localhost", NULL, &hints, &entry)) return false;
+    if (getaddrinfo("localhost", nullptr, &hints, &entry)) return false;
     while (entry && !is_loopback(entry->ai_addr))
         entry = entry->ai_next;
-    return entry != NULL;
+    return entry != nullptr;
 }
 
 CASE(localhost) {
@@ -78,22 +78,22 @@ CASE(interface_list) {
 CASE(interface_ioctls) {
     CHECK(if_nametoindex("lo") == 1 && if_indextoname(1, buffer) && !strcmp(buffer, "lo") && !if_nametoindex("absent"));
     int fd = socket(AF_INET, SOCK_DGRAM, 0);
-    struct ifreq first = {0};
-    struct ifconf all = {0}, one = {.ifc_len = sizeof first, .ifc_req = &first};
+    struct ifreq first = {};
+    struct ifconf all = {}, one = {.ifc_len = sizeof first, .ifc_req = &first};
     CHECK(!ioctl(fd, SIOCGIFCONF, &all) && all.ifc_len >= one.ifc_len);  // the JVM first requests only the size
     CHECK(!ioctl(fd, SIOCGIFCONF, &one) && !strcmp(first.ifr_name, "lo") && is_loopback(&first.ifr_addr));
     CHECK(!ioctl(fd, SIOCGIFFLAGS, &first) && (first.ifr_flags & IFF_UP) && (first.ifr_flags & IFF_LOOPBACK));
 }
 
 CASE(unix_socket) {
-    struct sockaddr_un name = {AF_UNIX, "server.sock"}, peer = {0};
+    struct sockaddr_un name = {AF_UNIX, "server.sock"}, peer = {};
     struct stat status;
     listener = socket(AF_UNIX, SOCK_STREAM, 0);
     client = socket(AF_UNIX, SOCK_STREAM, 0);
     CHECK(!bind(listener, &name, sizeof name) && !stat(name.sun_path, &status) && S_ISSOCK(status.st_mode));
     CHECK(!chmod(name.sun_path, 0700) && !listen(listener, 16) && !connect(client, &name, sizeof name));
     CHECK(!getpeername(client, &peer, &(socklen_t){sizeof peer}) && !strcmp(peer.sun_path, name.sun_path));
-    CHECK(awaits(listener, POLLIN) && writes(client, "x") && reads(accept(listener, NULL, NULL), "x"));
+    CHECK(awaits(listener, POLLIN) && writes(client, "x") && reads(accept(listener, nullptr, nullptr), "x"));
     close(listener);
     client = socket(AF_UNIX, SOCK_STREAM, 0);
     FAILS(bind(client, &name, sizeof name), EADDRINUSE);
@@ -102,23 +102,23 @@ CASE(unix_socket) {
     FAILS(connect(client, &name, sizeof name), ENOENT);
 }
 
-static long count_attached(void) {
+static long count_attached() {
     struct shmid_ds status;
     return shmctl(segment, IPC_STAT, &status) ? -1 : (long)status.shm_nattch;
 }
 
-static void remove_after_failure(int status, void *unused) {
-    if (status) shmctl(segment, IPC_RMID, NULL);
+static void remove_after_failure(int status, void *) {
+    if (status) shmctl(segment, IPC_RMID, nullptr);
 }
 
 CASE(shared_memory) {
     key_t key = getpid();
     for (; (segment = shmget(key, 56, IPC_CREAT | IPC_EXCL | 0600)) < 0; key++)
         CHECK(errno == EEXIST);
-    on_exit(remove_after_failure, NULL);
+    on_exit(remove_after_failure, nullptr);
     FAILS(shmget(key, 56, IPC_CREAT | IPC_EXCL | 0600), EEXIST);
     CHECK(shmget(key, 56, 0) == segment && count_attached() == 0);
-    long *shared = shmat(segment, NULL, 0);
+    long *shared = shmat(segment, nullptr, 0);
     CHECK(shared != (void *)-1 && *shared == 0 && count_attached() == 1);
     pid_t child = fork();
     if (!child) {
@@ -127,8 +127,8 @@ CASE(shared_memory) {
     }
     CHECK(succeeds(child) && *shared == 2 && count_attached() == 1);
     CHECK(!shmdt(shared) && count_attached() == 0);
-    shared = shmat(segment, NULL, 0);
-    CHECK(!shmctl(segment, IPC_RMID, NULL) && *shared == 2 && count_attached() == 1);
+    shared = shmat(segment, nullptr, 0);
+    CHECK(!shmctl(segment, IPC_RMID, nullptr) && *shared == 2 && count_attached() == 1);
     FAILS(shmget(key, 56, 0), ENOENT);
     OK(shmdt(shared));
     FAILS(count_attached(), EINVAL);

@@ -17,7 +17,7 @@ static int watch(int fd, unsigned events) {
 
 // Return the next event, or zeros after the timeout.
 static struct epoll_event take(int poller, int ms) {
-    struct epoll_event event = {0};
+    struct epoll_event event = {};
     OK(epoll_wait(poller, &event, 1, ms));
     return event;
 }
@@ -25,10 +25,10 @@ static struct epoll_event take(int poller, int ms) {
 // Return whether poll, epoll and select all report exactly this state.
 static bool has_state(int fd, int expected) {
     struct pollfd entry = {.fd = fd, .events = ALL_EVENTS};
-    fd_set in = {0};
+    fd_set in = {};
     FD_SET(fd, &in);
     fd_set out = in, urgent = in;
-    CHECK(poll(&entry, 1, 0) >= 0 && select(fd + 1, &in, &out, &urgent, &(struct timeval){0}) >= 0);
+    CHECK(poll(&entry, 1, 0) >= 0 && select(fd + 1, &in, &out, &urgent, &(struct timeval){}) >= 0);
     int events = take(watch(fd, ALL_EVENTS), 0).events;
     bool readable = expected & (POLLIN | POLLHUP | POLLERR), writable = expected & (POLLOUT | POLLERR);
     bool selected = FD_ISSET(fd, &in) == readable && FD_ISSET(fd, &out) == writable && !FD_ISSET(fd, &urgent);
@@ -124,7 +124,7 @@ CASE(control_errors) {
     FAILS(control(poller, EPOLL_CTL_DEL, dup(server), 0), ENOENT);
     FAILS(control(poller, EPOLL_CTL_ADD, -1, EPOLLIN), EBADF);
     FAILS(control(client, EPOLL_CTL_ADD, server, EPOLLIN), EINVAL);
-    CHECK(!epoll_ctl(poller, EPOLL_CTL_DEL, server, NULL) && !take(poller, 0).events);
+    CHECK(!epoll_ctl(poller, EPOLL_CTL_DEL, server, nullptr) && !take(poller, 0).events);
 }
 
 CASE(removal_at_last_close) {
@@ -142,7 +142,7 @@ CASE(fairness_between_sockets_and_pipes) {
     OK(control(poller, EPOLL_CTL_ADD, client, EPOLLOUT));
     int first = take(poller, 0).data.fd, second = take(poller, 0).data.fd, third = take(poller, 0).data.fd;
     CHECK(first && second && third && first != second && second != third && first != third);
-    CHECK(epoll_wait(poller, (struct epoll_event[4]){0}, 4, 0) == 3);
+    CHECK(epoll_wait(poller, (struct epoll_event[4]){}, 4, 0) == 3);
     struct pollfd entries[] = {{server, POLLIN, 0}, {ends[0], POLLIN, 0}, {-1, POLLIN, 0}, {client, POLLOUT, 0}};
     CHECK(poll(entries, 4, 0) == 2 && entries[1].revents == POLLIN && entries[3].revents == POLLOUT);
 }

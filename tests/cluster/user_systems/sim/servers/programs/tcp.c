@@ -9,7 +9,7 @@
 
 static volatile sig_atomic_t signal_count;
 
-static void count_signal(int signal) {
+static void count_signal(int) {
     signal_count++;
 }
 
@@ -18,7 +18,7 @@ CASE(unconnected) {
     CHECK(same(get_name(client), make_address("0.0.0.0", 0)) && !get_peer(client).size);
     FAILS(read(client, buffer, 1), ENOTCONN);
     FAILS(send(client, "x", 1, MSG_NOSIGNAL), EPIPE);
-    FAILS(accept(client, NULL, NULL), EINVAL);
+    FAILS(accept(client, nullptr, nullptr), EINVAL);
     FAILS(shutdown(client, SHUT_RDWR), ENOTCONN);
     FAILS(connect_to(socket(AF_INET, SOCK_STREAM, 0), get_name(open_bound(SOCK_STREAM, "127.0.0.1"))), ECONNREFUSED);
 }
@@ -31,18 +31,18 @@ CASE(nonblocking_connect) {
     OK(connect_to(client, get_name(listener)));  // reports the result of the first call
     FAILS(connect_to(client, get_name(listener)), EISCONN);
     FAILS(read(client, buffer, 1), EAGAIN);
-    CHECK(writes(client, "early") && !close(client) && reads(accept(listener, NULL, NULL), "early"));
+    CHECK(writes(client, "early") && !close(client) && reads(accept(listener, nullptr, nullptr), "early"));
 }
 
 CASE(accept_flags) {
     listener = open_bound(SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, "127.0.0.1");
     OK(listen(listener, 16));
-    FAILS(accept(listener, NULL, NULL), EAGAIN);
-    FAILS(accept4(listener, NULL, NULL, 1), EINVAL);
+    FAILS(accept(listener, nullptr, nullptr), EAGAIN);
+    FAILS(accept4(listener, nullptr, nullptr, 1), EINVAL);
     for (int flagged = 0; flagged < 2; flagged++) {
         dial(get_name(listener));
         CHECK(awaits(listener, POLLIN));
-        OK(server = accept4(listener, NULL, NULL, flagged ? SOCK_NONBLOCK | SOCK_CLOEXEC : 0));
+        OK(server = accept4(listener, nullptr, nullptr, flagged ? SOCK_NONBLOCK | SOCK_CLOEXEC : 0));
         CHECK(fcntl(server, F_GETFL) == (flagged ? O_RDWR | O_NONBLOCK : O_RDWR) && fcntl(server, F_GETFD) == flagged);
     }
 }
@@ -147,10 +147,10 @@ CASE(buffer_that_never_empties) {
     CHECK(reads(client, "intact"));
 }
 
-static void reconnect(void) {
+static void reconnect() {
     OK(connect(client, &(struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr)));
     OK(connect_to(client, get_name(listener)));
-    OK(server = accept(listener, NULL, NULL));
+    OK(server = accept(listener, nullptr, nullptr));
 }
 
 CASE(reconnect_forgets_the_old_connection) {
@@ -173,8 +173,8 @@ CASE(full_backlog_delays_a_connection) {
     client = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     FAILS(connect_to(client, get_name(listener)), EINPROGRESS);
     CHECK(poll(&(struct pollfd){.fd = client, .events = POLLOUT}, 1, 50) == 0);
-    CHECK(accept(listener, NULL, NULL) >= 0 && accept(listener, NULL, NULL) >= 0);
-    CHECK(awaits(client, POLLOUT) && writes(client, "late") && reads(accept(listener, NULL, NULL), "late"));
+    CHECK(accept(listener, nullptr, nullptr) >= 0 && accept(listener, nullptr, nullptr) >= 0);
+    CHECK(awaits(client, POLLOUT) && writes(client, "late") && reads(accept(listener, nullptr, nullptr), "late"));
 }
 
 CASE(long_backlog) {
@@ -187,7 +187,7 @@ CASE(long_backlog) {
     for (int i = 0; i < COUNT; i++)
         close(dial(get_name(listener)));
     for (int i = 0; i < COUNT; i++)
-        CHECK(awaits(listener, POLLIN) && !close(accept(listener, NULL, NULL)));
+        CHECK(awaits(listener, POLLIN) && !close(accept(listener, nullptr, nullptr)));
 }
 
 CASE(half_close) {
@@ -223,19 +223,19 @@ CASE(close_listener_with_queue) {
     FAILS(read(client, buffer, 1), ECONNRESET);
 }
 
-static void *accept_until_shutdown(void *unused) {
-    FAILS(accept(listener, NULL, NULL), EINVAL);
-    return NULL;
+static void *accept_until_shutdown(void *) {
+    FAILS(accept(listener, nullptr, nullptr), EINVAL);
+    return nullptr;
 }
 
 static void *receive_two_bytes(void *expected) {
     CHECK(recv(server, buffer, 2, MSG_WAITALL) == (long)strlen(expected));
-    return NULL;
+    return nullptr;
 }
 
 static bool stays_blocked(pthread_t thread) {
     usleep(5000);
-    return pthread_tryjoin_np(thread, NULL) == EBUSY;
+    return pthread_tryjoin_np(thread, nullptr) == EBUSY;
 }
 
 CASE(shutdown_wakes_accept_but_dup2_does_not) {
@@ -243,27 +243,27 @@ CASE(shutdown_wakes_accept_but_dup2_does_not) {
     start_listener("127.0.0.1");
     int original = dup(listener), other = open_bound(SOCK_STREAM, "127.0.0.1");
     OK(listen(other, 16));  // a thread that starts late blocks on this one
-    CHECK(!pthread_create(&thread, NULL, accept_until_shutdown, NULL) && stays_blocked(thread));
+    CHECK(!pthread_create(&thread, nullptr, accept_until_shutdown, nullptr) && stays_blocked(thread));
     CHECK(dup2(other, listener) == listener && stays_blocked(thread));
-    CHECK(!shutdown(original, SHUT_RDWR) && !shutdown(other, SHUT_RDWR) && !pthread_join(thread, NULL));
+    CHECK(!shutdown(original, SHUT_RDWR) && !shutdown(other, SHUT_RDWR) && !pthread_join(thread, nullptr));
 }
 
 CASE(shutdown_wakes_read) {
     pthread_t thread;
     connect_pair();
-    CHECK(!pthread_create(&thread, NULL, receive_two_bytes, "") && stays_blocked(thread));
-    CHECK(!shutdown(server, SHUT_RD) && !pthread_join(thread, NULL) && writes(server, "x") && reads(client, "x"));
+    CHECK(!pthread_create(&thread, nullptr, receive_two_bytes, "") && stays_blocked(thread));
+    CHECK(!shutdown(server, SHUT_RD) && !pthread_join(thread, nullptr) && writes(server, "x") && reads(client, "x"));
 }
 
 CASE(blocked_read_outlives_dup2) {
     pthread_t thread;
     connect_pair();
-    CHECK(writes(client, "a") && awaits(server, POLLIN) && !pthread_create(&thread, NULL, receive_two_bytes, "ab"));
+    CHECK(writes(client, "a") && awaits(server, POLLIN) && !pthread_create(&thread, nullptr, receive_two_bytes, "ab"));
     // Once the first byte is gone, the thread is certain to be inside its call.
     while (count_unread(server))
         usleep(1000);
     CHECK(dup2(open("/dev/null", O_RDONLY), server) == server && stays_blocked(thread));
-    CHECK(writes(client, "b") && !pthread_join(thread, NULL) && reads(client, ""));
+    CHECK(writes(client, "b") && !pthread_join(thread, nullptr) && reads(client, ""));
 }
 
 CASE(receive_flags) {
@@ -276,7 +276,7 @@ CASE(receive_flags) {
 
 CASE(vectors) {
     connect_pair();
-    struct iovec out[] = {{"a", 1}, {NULL, 0}, {"bcd", 3}}, in[] = {{buffer, 2}, {buffer + 10, 9}};
+    struct iovec out[] = {{"a", 1}, {nullptr, 0}, {"bcd", 3}}, in[] = {{buffer, 2}, {buffer + 10, 9}};
     CHECK(writev(client, out, 3) == 4 && readv(server, in, 2) == 4 && !strcmp(buffer + 10, "cd"));
     CHECK(sendmsg(server, &(struct msghdr){.msg_iov = out + 1, .msg_iovlen = 2}, 0) == 3);
     char name[64], control[64];
@@ -292,7 +292,7 @@ CASE(send_file) {
     off_t offset = 2;
     CHECK(!unlink(path) && pwrite(file, "abcdef", 6, 0) == 6);
     CHECK(sendfile(client, file, &offset, 3) == 3 && offset == 5 && reads(server, "cde"));
-    CHECK(sendfile(client, file, NULL, 100) == 6 && lseek(file, 0, SEEK_CUR) == 6 && reads(server, "abcdef"));
+    CHECK(sendfile(client, file, nullptr, 100) == 6 && lseek(file, 0, SEEK_CUR) == 6 && reads(server, "abcdef"));
 }
 
 CASE(receive_timeout) {
@@ -302,24 +302,24 @@ CASE(receive_timeout) {
     FAILS(read(server, buffer, 1), EAGAIN);
     CHECK(writes(client, "x") && awaits(server, POLLIN) && recv(server, buffer, 2, MSG_WAITALL) == 1);
     OK(setsockopt(listener, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout));
-    FAILS(accept(listener, NULL, NULL), EAGAIN);
+    FAILS(accept(listener, nullptr, nullptr), EAGAIN);
 }
 
-static void write_at_third_signal(int signal) {
+static void write_at_third_signal(int) {
     if (++signal_count == 3) writes(client, "x");
 }
 
 CASE(interruptions) {
     connect_pair();
-    sigaction(SIGALRM, &(struct sigaction){.sa_handler = write_at_third_signal, .sa_flags = SA_RESTART}, NULL);
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = write_at_third_signal, .sa_flags = SA_RESTART}, nullptr);
     // The alarm repeats, since a single one could arrive before the call that it should interrupt.
-    setitimer(ITIMER_REAL, &(struct itimerval){{0, 2000}, {0, 2000}}, NULL);
+    setitimer(ITIMER_REAL, &(struct itimerval){{0, 2000}, {0, 2000}}, nullptr);
     CHECK(reads(server, "x"));
     OK(setsockopt(server, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){10, 0}, sizeof(struct timeval)));
     FAILS(read(server, buffer, 1), EINTR);  // a call with a timeout never restarts
-    sigaction(SIGALRM, &(struct sigaction){.sa_handler = count_signal}, NULL);
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = count_signal}, nullptr);
     FAILS(read(client, buffer, 1), EINTR);
-    FAILS(accept(listener, NULL, NULL), EINTR);
+    FAILS(accept(listener, nullptr, nullptr), EINTR);
 }
 
 CASE(duplicates) {
@@ -338,7 +338,7 @@ CASE(exec) {
     pid_t child = fork();
     if (!child) {
         CHECK(dup2(server, STDIN_FILENO) >= 0 && dup2(server, STDOUT_FILENO) >= 0);
-        OK(execl("/bin/sh", "sh", "-c", "read line; echo $line", NULL));
+        OK(execl("/bin/sh", "sh", "-c", "read line; echo $line", nullptr));
     }
     CHECK(!close(closing) && !close(server) && reads(observer, ""));
     CHECK(writes(client, "x\n") && reads(client, "x\n") && reads(client, "") && succeeds(child));

@@ -16,7 +16,7 @@ static long send_to(int fd, int receiver, const char *data, size_t size) {
 static void check_truncation(const char *host) {
     bind_pair(host);
     Address from;
-    struct msghdr message = {&from, sizeof from.v6, &(struct iovec){buffer, 2}, 1, NULL, 0, 0};
+    struct msghdr message = {&from, sizeof from.v6, &(struct iovec){buffer, 2}, 1, nullptr, 0, 0};
     CHECK(send_to(client, server, "abcdef", 6) == 6 && recv(server, buffer, 1, MSG_PEEK | MSG_TRUNC) == 6);
     CHECK(recvmsg(server, &message, 0) == 2 && message.msg_flags == MSG_TRUNC && !strcmp(buffer, "ab"));
     from.size = message.msg_namelen;
@@ -51,9 +51,9 @@ CASE(batches) {
     CHECK(!connect_to(client, get_name(server)) && sendmmsg(client, batch, 2, 0) == 2 && batch[1].msg_len == 5);
     parts[0].iov_len = parts[1].iov_len = 100;
     batch[0].msg_len = batch[1].msg_len = 0;
-    CHECK(recvmmsg(server, batch, 2, 0, NULL) == 2 && batch[0].msg_len + batch[1].msg_len == 8);
-    CHECK(writes(client, "x") && recvmmsg(server, batch, 2, MSG_WAITFORONE, NULL) == 1 && !strcmp(buffer, "x"));
-    FAILS(recvmmsg(server, batch, 2, MSG_DONTWAIT, NULL), EAGAIN);
+    CHECK(recvmmsg(server, batch, 2, 0, nullptr) == 2 && batch[0].msg_len + batch[1].msg_len == 8);
+    CHECK(writes(client, "x") && recvmmsg(server, batch, 2, MSG_WAITFORONE, nullptr) == 1 && !strcmp(buffer, "x"));
+    FAILS(recvmmsg(server, batch, 2, MSG_DONTWAIT, nullptr), EAGAIN);
 }
 
 CASE(connect_and_disconnect) {

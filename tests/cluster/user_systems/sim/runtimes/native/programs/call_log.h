@@ -2,7 +2,7 @@
 #ifdef __PIE__  // not the preloaded library, which gets the same options
 #include "runtime.h"
 
-__attribute__((no_instrument_function)) void __cyg_profile_func_enter(void *function, void *caller) {
+[[gnu::no_instrument_function]] void __cyg_profile_func_enter(void *function, void *) {
     static bool has_node, is_logged[1024];
     has_node |= function == dispatch_call;
     if (!has_node) return;
@@ -13,6 +13,6 @@ __attribute__((no_instrument_function)) void __cyg_profile_func_enter(void *func
     write_output(&node->output, line, format(line, sizeof line, "called %s\n", call->rule->name));
 }
 
-__attribute__((no_instrument_function)) void __cyg_profile_func_exit(void *function, void *caller) {
+[[gnu::no_instrument_function]] void __cyg_profile_func_exit(void *, void *) {
 }
 #endif

@@ -13,7 +13,6 @@
 #include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,8 +52,8 @@ static inline void show(const char *call, long result) {
     printf("%s = %ld\n", call, result < 0 ? -errno : result);
 }
 
-__attribute__((constructor)) static void set_up(void) {
-    setvbuf(stdout, NULL, _IOLBF, 0);
+[[gnu::constructor]] static void set_up() {
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     if (chdir(getenv("FAULTLINE_DATA"))) abort();
 }
 
@@ -69,26 +68,26 @@ static inline struct timespec after_ms(clockid_t clock, long delay) {
     return MS(end);
 }
 
-static inline void nap(void) {
-    nanosleep(&MS(2), NULL);
+static inline void nap() {
+    nanosleep(&MS(2), nullptr);
 }
 
 static inline void *call_function(void *function) {
-    ((void (*)(void))function)();
-    return NULL;
+    ((void (*)())function)();
+    return nullptr;
 }
 
-static inline pthread_t start_thread(void (*function)(void)) {
+static inline pthread_t start_thread(void (*function)()) {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, call_function, function)) abort();
+    if (pthread_create(&thread, nullptr, call_function, function)) abort();
     return thread;
 }
 
 static inline void join(pthread_t thread) {
-    if (pthread_join(thread, NULL)) abort();
+    if (pthread_join(thread, nullptr)) abort();
 }
 
-static inline pid_t start_child(void (*function)(void)) {
+static inline pid_t start_child(void (*function)()) {
     pid_t child = fork();
     if (child < 0) abort();  // -1 must never reach kill
     if (child) return child;
@@ -103,7 +102,7 @@ static inline int finish(pid_t child) {
     return WIFEXITED(status) ? WEXITSTATUS(status) : -WTERMSIG(status);
 }
 
-static inline void wait_forever(void) {
+static inline void wait_forever() {
     for (;;)
         pause();
 }
@@ -113,25 +112,25 @@ static inline sigset_t mask(int how, int signal) {
     sigset_t set;
     sigemptyset(&set);
     sigaddset(&set, signal);
-    pthread_sigmask(how, &set, NULL);
+    pthread_sigmask(how, &set, nullptr);
     return set;
 }
 
 static inline void handle(int signal, void (*handler)(int, siginfo_t *, void *), int flags) {
-    sigaction(signal, &(struct sigaction){.sa_sigaction = handler, .sa_flags = SA_SIGINFO | flags}, NULL);
+    sigaction(signal, &(struct sigaction){.sa_sigaction = handler, .sa_flags = SA_SIGINFO | flags}, nullptr);
 }
 
 static atomic_int signal_count;
 static siginfo_t last_signal;
 
-static inline void count_signal(int signal, siginfo_t *info, void *context) {
+static inline void count_signal(int, siginfo_t *info, void *) {
     last_signal = *info;
     signal_count++;
 }
 
 // Send SIGALRM repeatedly, since a single one could arrive before the call that it should interrupt. 0 stops it.
 static inline void repeat_alarm(long ms) {
-    setitimer(ITIMER_REAL, &(struct itimerval){{0, ms * 1000}, {0, ms * 1000}}, NULL);
+    setitimer(ITIMER_REAL, &(struct itimerval){{0, ms * 1000}, {0, ms * 1000}}, nullptr);
 }
 
 static inline void create_file(const char *path, const char *text) {
@@ -153,7 +152,7 @@ static inline int pass_descriptor(int fd) {
         _Alignas(struct cmsghdr) char header[sizeof(struct cmsghdr)];
         int fd;
     } control = {.fd = fd};
-    struct iovec part = {&(char){0}, 1};
+    struct iovec part = {&(char){}, 1};
     struct msghdr message = {
         .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
     *CMSG_FIRSTHDR(&message) =

@@ -1,7 +1,7 @@
 // Copying, closing and locking descriptors.
 #include "check.h"
 
-static void test_copies(void) {
+static void test_copies() {
     int ends[2], unread;
     CHECK(pipe(ends) == 0 && ends[0] == 3 && ends[1] == 4);
     int output = dup(1);
@@ -26,24 +26,24 @@ static void test_copies(void) {
     CHECK(closed == 0);
 }
 
-static void await_flock(void) {
+static void await_flock() {
     close(3);
     int fd = open("lock", O_RDWR);
     CHECK(flock(fd, LOCK_EX) == 0 && reads(fd, "released"));
 }
 
-static void find_owner(void) {
+static void find_owner() {
     struct flock lock = {.l_type = F_WRLCK};
     FAILS(fcntl(3, F_SETLK, &lock), EAGAIN);
     CHECK(fcntl(3, F_GETLK, &lock) == 0 && lock.l_pid == getppid());
 }
 
-static void await_record_lock(void) {
+static void await_record_lock() {
     int fd = open("lock", O_RDWR);
     CHECK(fcntl(fd, F_SETLKW, &(struct flock){.l_type = F_WRLCK}) == 0 && reads(fd, "released"));
 }
 
-static void release_for(void (*waiter)(void)) {
+static void release_for(void (*waiter)()) {
     pid_t child = start_child(waiter);
     nap();
     write(3, "released", 8);
@@ -51,7 +51,7 @@ static void release_for(void (*waiter)(void)) {
     CHECK(finish(child) == 0);
 }
 
-static void test_locks(void) {
+static void test_locks() {
     CHECK(creat("lock", 0600) == 3 && flock(3, LOCK_EX) == 0);
     FAILS(flock(open("lock", O_RDONLY), LOCK_SH | LOCK_NB), EAGAIN);
     release_for(await_flock);
@@ -60,7 +60,7 @@ static void test_locks(void) {
     release_for(await_record_lock);
 }
 
-int main(void) {
+int main() {
     test_copies();
     test_locks();
 }

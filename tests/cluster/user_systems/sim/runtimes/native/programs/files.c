@@ -11,7 +11,7 @@ static char *at(const char *name) {
     return path;
 }
 
-static void test_contents(void) {
+static void test_contents() {
     char text[8] = "";
     struct iovec part = {text, 2};
     int fd = RAW(open, at("a"), O_RDWR | O_CREAT | O_EXCL, 0600);
@@ -20,7 +20,7 @@ static void test_contents(void) {
     CHECK(RAW(preadv2, fd, &part, 1, 2L, 0L, 0) == 2 && RAW(pwritev2, fd, &part, 1, 6L, 0L, 0) == 2);
     CHECK(pread(fd, text, 8, 0) == 8 && !memcmp(text, "aBcdaBcd", 8));
     CHECK(ftruncate(fd, 6) == 0 && truncate(at("a"), 5) == 0 && lseek(fd, 0, SEEK_END) == 5);
-    char *mapped = mmap(NULL, 5, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    char *mapped = mmap(nullptr, 5, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     mapped[4] = '\n';
     CHECK(msync(mapped, 5, MS_SYNC) == 0 && fsync(fd) == 0 && fdatasync(fd) == 0);
     off_t offset = 1;
@@ -30,7 +30,7 @@ static void test_contents(void) {
     OK(readahead(fd, 0, 5));
 }
 
-static void test_names(void) {
+static void test_names() {
     char path[PATH_MAX] = "";
     CHECK(mkdir(at("d"), 0700) == 0 && mkdirat(AT_FDCWD, at("d/e"), 0700) == 0);
     int directory = open(at("d"), O_DIRECTORY);
@@ -56,7 +56,7 @@ static long read_mtime(const char *path) {
     return stat(path, &status) ? -1 : status.st_mtime;
 }
 
-static void test_status(void) {
+static void test_status() {
     char *file = at("a");
     int fd = open(file, O_RDONLY);
     struct stat status;
@@ -66,7 +66,7 @@ static void test_status(void) {
     CHECK(RAW(faccessat, AT_FDCWD, file, W_OK) == 0 && RAW(faccessat2, AT_FDCWD, file, W_OK, 0) == 0);
     CHECK(RAW(stat, at("link"), &status) == 0 && status.st_mode == (S_IFREG | 0640));
     CHECK(RAW(lstat, at("link"), &status) == 0 && S_ISLNK(status.st_mode));
-    CHECK(RAW(fstat, fd, &status) == 0 && status.st_nlink == 3 && labs(status.st_mtime - time(NULL)) < 3600);
+    CHECK(RAW(fstat, fd, &status) == 0 && status.st_nlink == 3 && labs(status.st_mtime - time(nullptr)) < 3600);
 #ifdef STATX_ALL
     struct statx extended;
     CHECK(statx(AT_FDCWD, file, 0, STATX_ALL, &extended) == 0 && extended.stx_mtime.tv_sec == status.st_mtime);
@@ -78,18 +78,18 @@ static void test_status(void) {
     CHECK(futimens(fd, (struct timespec[]){{1, 0}, {5000000000, 0}}) == 0 && read_mtime(file) >= INT_MAX);
 }
 
-static void test_attributes(void) {
+static void test_attributes() {
     SHOW(setxattr(at("a"), "user.a", "1", 1, 0));
     SHOW(lsetxattr(at("a"), "user.b", "22", 2, 0));
-    SHOW(getxattr(at("a"), "user.a", NULL, 0));
-    SHOW(lgetxattr(at("a"), "user.b", NULL, 0));
-    SHOW(listxattr(at("a"), NULL, 0));
+    SHOW(getxattr(at("a"), "user.a", nullptr, 0));
+    SHOW(lgetxattr(at("a"), "user.b", nullptr, 0));
+    SHOW(listxattr(at("a"), nullptr, 0));
     SHOW(removexattr(at("a"), "user.a"));
     SHOW(lremovexattr(at("a"), "user.b"));
-    SHOW(llistxattr(at("a"), NULL, 0));
+    SHOW(llistxattr(at("a"), nullptr, 0));
 }
 
-static void test_long_listing(void) {
+static void test_long_listing() {
     enum { COUNT = 1100 };  // more than one call returns
     char name[NAME_MAX + 1];
     mkdir("many", 0700);
@@ -110,7 +110,7 @@ static void test_long_listing(void) {
     CHECK(count == COUNT + 2 && rmdir("many") == 0);
 }
 
-int main(void) {
+int main() {
     test_contents();
     test_names();
     test_status();

@@ -5,7 +5,7 @@
 
 #include "check.h"
 
-static void test_description(void) {
+static void test_description() {
     struct utsname names;
     struct sysinfo info;
     CHECK(uname(&names) == 0 && !strcmp(names.sysname, "Linux") && !strcmp(names.machine, "x86_64"));
@@ -14,7 +14,7 @@ static void test_description(void) {
     OK(open("/proc/meminfo", O_RDONLY));
 }
 
-static void test_scheduling(void) {
+static void test_scheduling() {
     cpu_set_t cpus;
     struct sched_param priority = {.sched_priority = 1};
     CHECK(sched_getaffinity(0, sizeof cpus, &cpus) == 0 && CPU_ISSET(sched_getcpu(), &cpus));
@@ -28,7 +28,7 @@ static void test_scheduling(void) {
     OK(RAW(ioprio_set, 1, 0, 0));
 }
 
-static void test_limits(void) {
+static void test_limits() {
     struct rlimit limit;
     OK(RAW(setrlimit, RLIMIT_NOFILE, &(struct rlimit){100, 200}));
     CHECK(getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur == 100);
@@ -37,8 +37,8 @@ static void test_limits(void) {
     FAILS(getrlimit(99, &limit), EINVAL);
 }
 
-static void test_memory(void) {
-    char *end = (char *)RAW(brk, NULL);
+static void test_memory() {
+    char *end = (char *)RAW(brk, nullptr);
     CHECK((char *)RAW(brk, end + 9000) == end + 9000 && end[8999] == 0 && (char *)RAW(brk, end) == end);
     CHECK(mlock(&end, 1) == 0 && RAW(mlock2, &end, 1, 0) == 0 && munlock(&end, 1) == 0);
     CHECK(mlockall(MCL_FUTURE) == 0 && munlockall() == 0);
@@ -56,7 +56,7 @@ static void test_memory(void) {
     OK(mprotect((void *)((long)&size & -4096), 1, PROT_READ | PROT_WRITE | PROT_GROWSDOWN));
 }
 
-int main(void) {
+int main() {
     test_description();
     test_scheduling();
     test_limits();

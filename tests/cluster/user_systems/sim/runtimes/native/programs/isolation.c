@@ -3,7 +3,7 @@
 
 #include "check.h"
 
-static void test_kernel_files(void) {
+static void test_kernel_files() {
     FAILS(open("/proc/uptime", O_RDONLY), ENOENT);
     FAILS(open("/./proc/uptime", O_RDONLY), ENOENT);
     FAILS(openat(open("/", O_DIRECTORY), "proc/uptime", O_RDONLY), ENOENT);
@@ -13,7 +13,7 @@ static void test_kernel_files(void) {
 }
 
 // Writing to the real pipe, and the simulator's reads of it, would show in its size and in polls.
-static void test_output_is_always_empty(void) {
+static void test_output_is_always_empty() {
     int seen = 0;
     for (int i = 0; i < 20; i++) {
         int unread;
@@ -24,7 +24,7 @@ static void test_output_is_always_empty(void) {
     CHECK(seen == 0);
 }
 
-int main(void) {
+int main() {
     char name[HOST_NAME_MAX];
     struct rlimit limit;
     CHECK(gethostname(name, sizeof name) == 0 && !strcmp(name, "n0"));
@@ -35,8 +35,8 @@ int main(void) {
     OK(kill(getppid(), 0));
     struct sockaddr_un daemon = {AF_UNIX, "/var/run/nscd/absent"};
     FAILS(connect(-1, (struct sockaddr *)&daemon, sizeof daemon), ENOENT);
-    FAILS(RAW(clone3, NULL, 0), ENOSYS);
-    FAILS(RAW(rseq, NULL, 0, 0, 0), ENOSYS);
+    FAILS(RAW(clone3, nullptr, 0), ENOSYS);
+    FAILS(RAW(rseq, nullptr, 0, 0, 0), ENOSYS);
     create_file("a", "cached");
     FAILS(RAW(preadv2, open("a", O_RDONLY), &(struct iovec){name, 1}, 1, 0L, 0L, 8 /* RWF_NOWAIT */), EOPNOTSUPP);
     sync();  // on a real kernel, these would wait for every program's writes

@@ -4,13 +4,13 @@
 static sem_t *shared;
 static int ends[2];
 
-static void post_and_exit(void) {
+static void post_and_exit() {
     nap();
     sem_post(shared);
     _exit(3);
 }
 
-static void test_waits(void) {
+static void test_waits() {
     siginfo_t info;
     sigset_t exits = mask(SIG_BLOCK, SIGCHLD);
     pid_t child = start_child(post_and_exit);
@@ -18,10 +18,10 @@ static void test_waits(void) {
     CHECK(sigwaitinfo(&exits, &info) == SIGCHLD && info.si_pid == child && info.si_code == CLD_EXITED);
     CHECK(waitid(P_PID, child, &info, WEXITED | WNOWAIT) == 0 && info.si_status == 3);
     CHECK(finish(child) == 3);
-    FAILS(wait(NULL), ECHILD);
+    FAILS(wait(nullptr), ECHILD);
 
     child = start_child(wait_forever);
-    CHECK(waitpid(child, NULL, WNOHANG) == 0);
+    CHECK(waitpid(child, nullptr, WNOHANG) == 0);
     CHECK(kill(child, SIGKILL) == 0 && finish(child) == -SIGKILL);
     if (!(child = vfork())) _exit(4);
     CHECK(finish(child) == 4);
@@ -30,11 +30,11 @@ static void test_waits(void) {
 
     signal(SIGCHLD, SIG_IGN);
     start_child(nap);
-    FAILS(wait(NULL), ECHILD);
+    FAILS(wait(nullptr), ECHILD);
     signal(SIGCHLD, SIG_DFL);
 }
 
-static void test_groups(void) {
+static void test_groups() {
     if (setsid() != getpid()) abort();
     CHECK(getsid(0) == getpid() && getpgrp() == getpid());
     FAILS(setsid(), EPERM);
@@ -46,13 +46,13 @@ static void test_groups(void) {
     CHECK(finish(leader) == -SIGTERM && finish(member) == -SIGTERM);
 }
 
-static void die_with_parent(void) {
+static void die_with_parent() {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     sem_post(shared);
     wait_forever();
 }
 
-static void watch_parent(void) {
+static void watch_parent() {
     pid_t parent = getppid();
     sem_post(shared);
     while (getppid() == parent)
@@ -60,21 +60,21 @@ static void watch_parent(void) {
     write(ends[1], "orphan", 6);
 }
 
-static void abandon_children(void) {
+static void abandon_children() {
     start_child(die_with_parent);
     start_child(watch_parent);
     sem_wait(shared);
     sem_wait(shared);
 }
 
-static void test_orphans(void) {
+static void test_orphans() {
     pipe(ends);
     CHECK(finish(start_child(abandon_children)) == 0);
     close(ends[1]);
     CHECK(reads(ends[0], "orphan") && reads(ends[0], ""));
 }
 
-static void execute_link(void) {
+static void execute_link() {
     handle(SIGUSR1, count_signal, 0);
     signal(SIGUSR2, SIG_IGN);
     mask(SIG_BLOCK, SIGHUP);
@@ -83,11 +83,11 @@ static void execute_link(void) {
     dup2(1, 20);
     dup3(1, 21, O_CLOEXEC);
     setrlimit(RLIMIT_AS, &(struct rlimit){1 << 29, 1 << 29});
-    execl("./alias", "first", "second", NULL);
+    execl("./alias", "first", "second", nullptr);
     abort();
 }
 
-static void execute_from_thread(void) {
+static void execute_from_thread() {
     join(start_thread(execute_link));
 }
 
@@ -105,11 +105,11 @@ static int check_after_exec(char **arguments) {
 
 static int spawn(char *path) {
     pid_t child;
-    errno = posix_spawn(&child, path, NULL, NULL, (char *[]){path, "an argument", NULL}, environ);
+    errno = posix_spawn(&child, path, nullptr, nullptr, (char *[]){path, "an argument", nullptr}, environ);
     return errno ? -1 : finish(child);
 }
 
-static void test_exec(void) {
+static void test_exec() {
     char path[PATH_MAX];
     OK(symlink(realpath("/proc/self/exe", path), "alias"));
     CHECK(finish(start_child(execute_from_thread)) == 6);
@@ -126,7 +126,7 @@ static void test_exec(void) {
 
 int main(int count, char **arguments) {
     if (count > 1) return check_after_exec(arguments);
-    shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    shared = mmap(nullptr, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     sem_init(shared, 1, 0);
     test_groups();
     test_waits();

@@ -1,8 +1,8 @@
 // libstdc++ uses the CPU's own generator if cpuid lists one.
-#include <cstdio>
+#include <print>
 #include <random>
 
 int main() {
     std::random_device device;
-    std::printf("%u %u\n", device(), device());
+    std::println("{} {}", device(), device());
 }

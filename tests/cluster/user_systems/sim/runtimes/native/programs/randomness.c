@@ -1,7 +1,7 @@
 // Sources of randomness. With an argument, it prints their values, and everything else that follows the seed.
 #include "check.h"
 
-static long call_getrandom(void) {
+static long call_getrandom() {
     long value = 0;
     getrandom(&value, sizeof value, 0);
     return value;
@@ -13,11 +13,11 @@ static long read_device(const char *path) {
     return value;
 }
 
-static long read_startup_bytes(void) {
+static long read_startup_bytes() {
     return *(long *)getauxval(AT_RANDOM);
 }
 
-static void print_turns(void) {
+static void print_turns() {
     for (int i = 0; i < 30; i++) {
         printf("%d", gettid() - getpid());
         read_ms(CLOCK_MONOTONIC);
@@ -25,14 +25,14 @@ static void print_turns(void) {
     }
 }
 
-static void print_values(void) {
+static void print_values() {
     printf("getrandom %ld\n", call_getrandom());
     printf("urandom %ld\n", read_device("/dev/urandom"));
     printf("random %ld\n", read_device("/dev/random"));
     printf("AT_RANDOM %ld\n", read_startup_bytes());
     printf("pid %d\n", getpid());
     printf("time %ld\n", read_ms(CLOCK_REALTIME));
-    void *mapping = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    void *mapping = mmap(nullptr, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     printf("addresses %p %p %p %p\n", print_values, sbrk(0), mapping, &mapping);
 
     printf("listing ");
@@ -53,13 +53,13 @@ static void print_values(void) {
     printf("\nrdtsc %llu\n", __builtin_ia32_rdtsc());
 }
 
-int main(int count, char **arguments) {
+int main(int count, char **) {
     if (count > 1) {
         print_values();
         return 0;
     }
     CHECK(call_getrandom() != call_getrandom());
-    CHECK(getrandom(NULL, 0, GRND_NONBLOCK) == 0);
+    CHECK(getrandom(nullptr, 0, GRND_NONBLOCK) == 0);
     CHECK(read_device("/dev/urandom") != read_device("/dev/urandom"));
     CHECK(read_device("/dev/random") != 0 && read_device("/dev/zero") == 0);
     CHECK(read_startup_bytes() != 0);

@@ -4,7 +4,7 @@
 static int ends[2];
 static sigjmp_buf escape;
 
-static void test_delivery(void) {
+static void test_delivery() {
     handle(SIGUSR1, count_signal, 0);
     CHECK(kill(getpid(), SIGUSR1) == 0 && last_signal.si_code == SI_USER && last_signal.si_pid == getpid());
     CHECK(RAW(tkill, gettid(), SIGUSR1) == 0 && signal_count == 2);
@@ -26,30 +26,30 @@ static int count_deliveries(int signal) {
     return signal_count;
 }
 
-static void test_masks(void) {
+static void test_masks() {
     CHECK(count_deliveries(SIGUSR1) == 1 && last_signal.si_value.sival_int == 0);
     CHECK(count_deliveries(SIGRTMIN) == 3 && last_signal.si_value.sival_int == 2);
-    sigset_t none = {0};
+    sigset_t none = {};
     sigset_t blocked = mask(SIG_BLOCK, SIGUSR1);
-    FAILS(sigtimedwait(&blocked, NULL, &MS(1)), EAGAIN);
+    FAILS(sigtimedwait(&blocked, nullptr, &MS(1)), EAGAIN);
     raise(SIGUSR1);
     FAILS(sigsuspend(&none), EINTR);
     raise(SIGUSR1);
-    FAILS(pselect(0, NULL, NULL, NULL, NULL, &none), EINTR);
+    FAILS(pselect(0, nullptr, nullptr, nullptr, nullptr, &none), EINTR);
     raise(SIGUSR1);
-    CHECK(sigtimedwait(&blocked, NULL, &MS(0)) == SIGUSR1);
+    CHECK(sigtimedwait(&blocked, nullptr, &MS(0)) == SIGUSR1);
     mask(SIG_BLOCK, SIGWINCH);  // ignored by default, so it interrupts nothing
     raise(SIGWINCH);
-    CHECK(ppoll(NULL, 0, &MS(1), &none) == 0);
+    CHECK(ppoll(nullptr, 0, &MS(1), &none) == 0);
 }
 
-static void take_one_signal(void) {
+static void take_one_signal() {
     sigset_t awaited = mask(SIG_BLOCK, SIGRTMIN);
     int signal;
     CHECK(sigwait(&awaited, &signal) == 0 && signal == SIGRTMIN);
 }
 
-static void test_two_receivers(void) {
+static void test_two_receivers() {
     mask(SIG_BLOCK, SIGRTMIN);
     pthread_t threads[] = {start_thread(take_one_signal), start_thread(take_one_signal)};
     nap();
@@ -59,11 +59,11 @@ static void test_two_receivers(void) {
         join(threads[i]);
 }
 
-static void write_at_third(int signal, siginfo_t *info, void *context) {
+static void write_at_third(int, siginfo_t *, void *) {
     if (++signal_count == 3) write(ends[1], "x", 1);
 }
 
-static void test_interruptions(void) {
+static void test_interruptions() {
     char byte;
     struct timespec left;
     pipe(ends);
@@ -76,37 +76,37 @@ static void test_interruptions(void) {
     handle(SIGALRM, write_at_third, SA_RESTART);
     repeat_alarm(2);
     CHECK(reads(ends[0], "x"));
-    FAILS(poll(NULL, 0, -1), EINTR);
+    FAILS(poll(nullptr, 0, -1), EINTR);
     CHECK(nanosleep(&MS(HOUR_MS), &left) == -1 && left.tv_sec > 3000);
     repeat_alarm(0);
 }
 
-static void unprotect(int signal, siginfo_t *info, void *context) {
+static void unprotect(int, siginfo_t *info, void *) {
     mprotect(info->si_addr, 1, PROT_READ | PROT_WRITE);
 }
 
-static void skip_instruction(int signal, siginfo_t *info, void *context) {
+static void skip_instruction(int, siginfo_t *, void *context) {
     greg_t *saved = ((ucontext_t *)context)->uc_mcontext.gregs;
     saved[REG_RIP] += 2;
     saved[REG_RAX] = 42;
     __asm__ volatile("xorps %%xmm0, %%xmm0" : : : "xmm0");
 }
 
-static void leave_overflow(int signal, siginfo_t *info, void *context) {
+static void leave_overflow(int, siginfo_t *, void *) {
     stack_t stack;
-    CHECK(sigaltstack(NULL, &stack) == 0 && stack.ss_flags == SS_ONSTACK);
+    CHECK(sigaltstack(nullptr, &stack) == 0 && stack.ss_flags == SS_ONSTACK);
     siglongjmp(escape, 1);
 }
 
-static void overflow(void) {
+static void overflow() {
     setrlimit(RLIMIT_STACK, &(struct rlimit){1 << 20, 1 << 20});
     for (;;)
         *(volatile char *)__builtin_alloca(1000) = 0;
 }
 
-static void test_faults(void) {
+static void test_faults() {
     CHECK(finish(start_child(abort)) == -SIGABRT);
-    volatile char *page = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    volatile char *page = mmap(nullptr, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     handle(SIGSEGV, unprotect, 0);
     CHECK(++*page == 1);
     CHECK(finish(start_child(overflow)) == -SIGSEGV);  // the handler has no stack
@@ -118,12 +118,12 @@ static void test_faults(void) {
     CHECK(edited == 42 && preserved == 1.5);
 
     static char stack[1 << 16];
-    OK(sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof stack}, NULL));
+    OK(sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof stack}, nullptr));
     handle(SIGSEGV, leave_overflow, SA_ONSTACK);
     if (!sigsetjmp(escape, 1)) overflow();
 }
 
-int main(void) {
+int main() {
     prctl(PR_SET_DUMPABLE, 0);
     test_delivery();
     test_masks();

@@ -7,19 +7,19 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_spinlock_t spin_lock;
 static int prints_values;
 
-static void pass_phases(void) {
+static void pass_phases() {
     while (!flag)
         phase = (phase + 1) % 5;
 }
 
-static void poll_flag_under_mutex(void) {
+static void poll_flag_under_mutex() {
     while (!flag) {
         pthread_mutex_lock(&mutex);
         pthread_mutex_unlock(&mutex);
     }
 }
 
-static void poll_clock_under_mutex(void) {
+static void poll_clock_under_mutex() {
     while (!flag) {
         pthread_mutex_lock(&mutex);
         read_ms(CLOCK_MONOTONIC);
@@ -27,23 +27,23 @@ static void poll_clock_under_mutex(void) {
     }
 }
 
-static void poll_under_spin_lock(void) {
+static void poll_under_spin_lock() {
     while (!flag) {
         pthread_spin_lock(&spin_lock);
         pthread_spin_unlock(&spin_lock);
     }
 }
 
-static void poll_file(void) {
+static void poll_file() {
     while (!flag)
         access("/", F_OK);
 }
 
-static void test_loop_lets_others_run(void (*loop)(void)) {
+static void test_loop_lets_others_run(void (*loop)()) {
     flag = 0;
     pthread_t thread = start_thread(loop);
     for (int i = 0; i < 8; i++) {
-        nanosleep(&MS(1), NULL);
+        nanosleep(&MS(1), nullptr);
         pthread_mutex_lock(&mutex);
         pthread_spin_lock(&spin_lock);
         if (prints_values) printf("phase %d at %ld\n", phase, read_ms(CLOCK_MONOTONIC));
@@ -51,14 +51,14 @@ static void test_loop_lets_others_run(void (*loop)(void)) {
         pthread_mutex_unlock(&mutex);
     }
     flag = 1;
-    CHECK(pthread_join(thread, NULL) == 0);
+    CHECK(pthread_join(thread, nullptr) == 0);
 }
 
-static void set_flag(int signal) {
+static void set_flag(int) {
     flag = 1;
 }
 
-static void test_signal_ends_spin_in_child(void) {
+static void test_signal_ends_spin_in_child() {
     fflush(stdout);
     if (!fork()) {
         flag = 0;
@@ -80,7 +80,7 @@ static void test_signal_ends_spin_in_child(void) {
                      : "cc");                                       \
     CHECK(counter == 0)
 
-static void test_counting_in_memory_is_no_spin(void) {
+static void test_counting_in_memory_is_no_spin() {
     static long global;
     static __thread long per_thread;
     long local;
@@ -89,7 +89,7 @@ static void test_counting_in_memory_is_no_spin(void) {
     COUNT_DOWN("subq %1", local, "3(%2,%1,8)");
 }
 
-int main(int count, char **arguments) {
+int main(int count, char **) {
     prints_values = count > 1;
     pthread_spin_init(&spin_lock, 0);
     test_counting_in_memory_is_no_spin();

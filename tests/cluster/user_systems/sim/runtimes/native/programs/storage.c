@@ -3,7 +3,7 @@
 
 #define CASE(name) if (!strcmp(arguments[1], name))
 
-static void replace_by_rename(void) {
+static void replace_by_rename() {
     mkdir("drafts", 0700);
     int fd = creat("drafts/next", 0600);
     write(fd, "new", 3);
@@ -12,7 +12,7 @@ static void replace_by_rename(void) {
     rmdir("drafts");
 }
 
-int main(int count, char **arguments) {
+int main(int, char **arguments) {
     create_file("value", "old");
     sync();
     int fd = open("value", O_RDWR);
@@ -21,11 +21,11 @@ int main(int count, char **arguments) {
     CASE("write, fsync") fsync(fd);
     CASE("write, fdatasync") fdatasync(open("value", O_RDONLY));
     CASE("write, syncfs") syncfs(fd);
-    CASE("write, msync") msync(mmap(NULL, 3, PROT_READ, MAP_SHARED, fd, 0), 3, MS_SYNC);
+    CASE("write, msync") msync(mmap(nullptr, 3, PROT_READ, MAP_SHARED, fd, 0), 3, MS_SYNC);
     CASE("write, sync_file_range") sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     CASE("O_SYNC") write(open("value", O_WRONLY | O_SYNC), "new", 3);
     CASE("RWF_DSYNC") RAW(pwritev2, fd, &(struct iovec){"new", 3}, 1, 0L, 0L, 2);
-    CASE("mmap") msync(memcpy(mmap(NULL, 3, PROT_WRITE, MAP_SHARED, fd, 0), "new", 3), 3, MS_SYNC);
+    CASE("mmap") msync(memcpy(mmap(nullptr, 3, PROT_WRITE, MAP_SHARED, fd, 0), "new", 3), 3, MS_SYNC);
     if (strstr(arguments[1], "directory")) fsync(open(".", O_DIRECTORY));
     wait_forever();
 }

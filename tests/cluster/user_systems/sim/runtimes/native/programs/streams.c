@@ -4,17 +4,17 @@
 static int ends[2];
 static char sent[1 << 20], received[sizeof sent];
 
-static void write_soon(void) {
+static void write_soon() {
     nap();
     write(ends[1], "x", 1);
 }
 
-static void write_everything(void) {
+static void write_everything() {
     struct iovec parts[] = {{sent, 100000}, {sent + 100000, sizeof sent - 100000}};
     if (writev(ends[1], parts, 2) != sizeof sent) abort();
 }
 
-static void test_pipes(void) {
+static void test_pipes() {
     pipe(ends);
     pid_t writer = start_child(write_everything);
     close(ends[1]);
@@ -31,7 +31,7 @@ static void test_pipes(void) {
     CHECK(finish(start_child(write_soon)) == -SIGPIPE);
 }
 
-static void test_socket_pairs(void) {
+static void test_socket_pairs() {
     socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
     pthread_t writer = start_thread(write_everything);
     memset(received, 0, sizeof received);
@@ -52,28 +52,28 @@ enum { POLL, PPOLL, SELECT, PSELECT, EPOLL_WAIT, EPOLL_PWAIT, EPOLL_PWAIT2, METH
 static long await_input(int method, int poller, int ms) {
     struct pollfd input = {.fd = ends[0], .events = POLLIN};
     struct epoll_event event;
-    fd_set set = {0};
+    fd_set set = {};
     FD_SET(ends[0], &set);
     switch (method) {
         case POLL:
             return poll(&input, 1, ms);
         case PPOLL:
-            return ppoll(&input, 1, &MS(ms), NULL);
+            return ppoll(&input, 1, &MS(ms), nullptr);
         case SELECT:
-            RAW(select, ends[0] + 1, &set, NULL, NULL, &(struct timeval){ms / 1000, ms % 1000 * 1000});
+            RAW(select, ends[0] + 1, &set, nullptr, nullptr, &(struct timeval){ms / 1000, ms % 1000 * 1000});
             return FD_ISSET(ends[0], &set);
         case PSELECT:
-            return pselect(ends[0] + 1, &set, NULL, NULL, &MS(ms), NULL);
+            return pselect(ends[0] + 1, &set, nullptr, nullptr, &MS(ms), nullptr);
         case EPOLL_WAIT:
             return epoll_wait(poller, &event, 1, ms);
         case EPOLL_PWAIT:
-            return epoll_pwait(poller, &event, 1, ms, NULL);
+            return epoll_pwait(poller, &event, 1, ms, nullptr);
         default:
-            return RAW(epoll_pwait2, poller, &event, 1, &MS(ms), NULL, 8L);
+            return RAW(epoll_pwait2, poller, &event, 1, &MS(ms), nullptr, 8L);
     }
 }
 
-static void test_polling(void) {
+static void test_polling() {
     int poller = epoll_create1(0);
     pipe(ends);
     OK(epoll_ctl(poller, EPOLL_CTL_ADD, ends[0], &(struct epoll_event){.events = EPOLLIN}));
@@ -89,12 +89,12 @@ static void test_polling(void) {
     FAILS(await_input(PSELECT, poller, 1), EBADF);
 }
 
-static void count_soon(void) {
+static void count_soon() {
     nap();
     eventfd_write(ends[0], 5);
 }
 
-static void test_eventfd(void) {
+static void test_eventfd() {
     eventfd_t count;
     ends[0] = eventfd(0, 0);
     pthread_t writer = start_thread(count_soon);
@@ -102,7 +102,7 @@ static void test_eventfd(void) {
     join(writer);
 }
 
-int main(void) {
+int main() {
     for (size_t i = 0; i < sizeof sent; i++)
         sent[i] = i % 251;
     test_pipes();

@@ -11,7 +11,7 @@ static atomic_bool is_done;
 static int total, word, other_word;
 static __thread int own_total;
 
-static void add(void) {
+static void add() {
     _MM_SET_ROUNDING_MODE(_MM_ROUND_UP);
     pthread_barrier_wait(&barrier);
     for (; own_total < 10; own_total++) {
@@ -24,8 +24,8 @@ static void add(void) {
     CHECK(gettid() != getpid() && _MM_GET_ROUNDING_MODE() == _MM_ROUND_UP);
 }
 
-static void test_locks(void) {
-    pthread_barrier_init(&barrier, NULL, 3);
+static void test_locks() {
+    pthread_barrier_init(&barrier, nullptr, 3);
     pthread_t threads[] = {start_thread(add), start_thread(add), start_thread(add)};
     for (int i = 0; i < 3; i++)
         join(threads[i]);
@@ -37,24 +37,24 @@ static void test_locks(void) {
     CHECK(pthread_cond_timedwait(&condition, &mutex, &deadline) == ETIMEDOUT);
 }
 
-static void await_word(void) {
-    RAW(futex, &word, FUTEX_WAIT_BITSET_PRIVATE, 0, NULL, NULL, 1);
+static void await_word() {
+    RAW(futex, &word, FUTEX_WAIT_BITSET_PRIVATE, 0, nullptr, nullptr, 1);
 }
 
-static void test_futexes(void) {
-    FAILS(RAW(futex, &word, FUTEX_WAIT, 1, NULL), EAGAIN);
+static void test_futexes() {
+    FAILS(RAW(futex, &word, FUTEX_WAIT, 1, nullptr), EAGAIN);
     FAILS(RAW(futex, &word, FUTEX_WAIT, 0, &MS(1)), ETIMEDOUT);
     FAILS(RAW(futex, &word, FUTEX_WAIT, 0, &MS(-1)), EINVAL);
     pthread_t waiter = start_thread(await_word);
     while (!RAW(futex, &word, FUTEX_CMP_REQUEUE_PRIVATE, 0, 1L, &other_word, 0))
         nap();
     CHECK(RAW(futex, &word, FUTEX_WAKE_PRIVATE, 1) == 0);
-    CHECK(RAW(futex, &other_word, FUTEX_WAKE_BITSET_PRIVATE, 1, NULL, NULL, 2) == 0);
+    CHECK(RAW(futex, &other_word, FUTEX_WAKE_BITSET_PRIVATE, 1, nullptr, nullptr, 2) == 0);
     CHECK(RAW(futex, &other_word, FUTEX_WAKE_PRIVATE, 5) == 1);
     join(waiter);
 }
 
-static void test_cancellation(void) {
+static void test_cancellation() {
     pthread_t thread = start_thread(wait_forever);
     void *result;
     nap();
@@ -62,30 +62,30 @@ static void test_cancellation(void) {
     CHECK(pthread_join(thread, &result) == 0 && result == PTHREAD_CANCELED);
 }
 
-static void finish_soon(void) {
+static void finish_soon() {
     nap();
     is_done = true;
 }
 
-static void echo(void) {
+static void echo() {
     while (!sem_wait(&ping))
         sem_post(&pong);
 }
 
-static int exchange(void) {
+static int exchange() {
     sem_post(&ping);
     return sem_wait(&pong);
 }
 
-static bool lets_time_pass(int (*step)(void)) {
+static bool lets_time_pass(int (*step)()) {
     is_done = false;
     pthread_t timer = start_thread(finish_soon);
     while (!is_done)
         step();
-    return pthread_join(timer, NULL) == 0;
+    return pthread_join(timer, nullptr) == 0;
 }
 
-static void test_busy_loops(void) {
+static void test_busy_loops() {
     CHECK(lets_time_pass(sched_yield));
     CHECK(lets_time_pass(getpid));
     sem_init(&ping, 0, 0);
@@ -94,17 +94,17 @@ static void test_busy_loops(void) {
     CHECK(lets_time_pass(exchange));
 }
 
-static void exit_soon(void) {
+static void exit_soon() {
     nap();
     _exit(7);
 }
 
-static void end_main_thread(void) {
+static void end_main_thread() {
     start_thread(exit_soon);
-    pthread_exit(NULL);
+    pthread_exit(nullptr);
 }
 
-int main(void) {
+int main() {
     CHECK(finish(start_child(end_main_thread)) == 7);
     test_locks();
     test_futexes();

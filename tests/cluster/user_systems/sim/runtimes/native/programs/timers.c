@@ -6,16 +6,16 @@
 
 static int timer_fd;
 
-static void test_alarms(void) {
+static void test_alarms() {
     struct itimerval left;
     sigset_t alarms = mask(SIG_BLOCK, SIGALRM);
     CHECK(alarm(3600) == 0 && getitimer(ITIMER_REAL, &left) == 0 && left.it_value.tv_sec > 3000);
     CHECK(alarm(0) > 3000 && alarm(0) == 0);
-    FAILS(setitimer(9, &left, NULL), EINVAL);
+    FAILS(setitimer(9, &left, nullptr), EINVAL);
     long start = read_ms(CLOCK_MONOTONIC);
     repeat_alarm(2);
     for (int i = 0; i < 3; i++)
-        CHECK(sigwaitinfo(&alarms, NULL) == SIGALRM);
+        CHECK(sigwaitinfo(&alarms, nullptr) == SIGALRM);
     CHECK(read_ms(CLOCK_MONOTONIC) >= start + 6);
     repeat_alarm(0);
 }
@@ -24,7 +24,7 @@ static void post(union sigval value) {
     sem_post(value.sival_ptr);
 }
 
-static void test_posix_timers(void) {
+static void test_posix_timers() {
     timer_t timer;
     siginfo_t info;
     struct itimerspec left;
@@ -32,8 +32,8 @@ static void test_posix_timers(void) {
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGRTMIN, .sigev_value = {7}};
     FAILS(timer_create(99, &event, &timer), EINVAL);
     OK(timer_create(CLOCK_MONOTONIC, &event, &timer));
-    OK(timer_settime(timer, 0, EVERY(1), NULL));
-    nanosleep(&MS(5), NULL);
+    OK(timer_settime(timer, 0, EVERY(1), nullptr));
+    nanosleep(&MS(5), nullptr);
     CHECK(sigwaitinfo(&signals, &info) == SIGRTMIN && info.si_code == SI_TIMER && info.si_value.sival_int == 7);
     CHECK(info.si_overrun >= 4 && timer_getoverrun(timer) == info.si_overrun);
     CHECK(timer_gettime(timer, &left) == 0 && left.it_interval.tv_nsec == 1000000);
@@ -45,7 +45,7 @@ static void test_posix_timers(void) {
     event = (struct sigevent){.sigev_notify = SIGEV_THREAD, .sigev_value.sival_ptr = &fired};
     event.sigev_notify_function = post;
     OK(timer_create(CLOCK_REALTIME, &event, &timer));
-    OK(timer_settime(timer, TIMER_ABSTIME, &(struct itimerspec){.it_value = after_ms(CLOCK_REALTIME, 3)}, NULL));
+    OK(timer_settime(timer, TIMER_ABSTIME, &(struct itimerspec){.it_value = after_ms(CLOCK_REALTIME, 3)}, nullptr));
     OK(sem_wait(&fired));
 }
 
@@ -54,11 +54,11 @@ static long read_count(int fd) {
     return read(fd, &count, sizeof count) < 0 ? -1 : count;
 }
 
-static void arm_timer(void) {
-    timerfd_settime(timer_fd, 0, ONCE(2), NULL);
+static void arm_timer() {
+    timerfd_settime(timer_fd, 0, ONCE(2), nullptr);
 }
 
-static void test_timerfd(void) {
+static void test_timerfd() {
     struct itimerspec left;
     int original = timerfd_create(CLOCK_MONOTONIC, 0);
     timer_fd = dup(original);
@@ -75,12 +75,12 @@ static void test_timerfd(void) {
         arm_timer();
         CHECK(epoll_wait(poller, &event, 1, -1) == 1 && epoll_wait(poller, &event, 1, 0) == 0);
     }
-    OK(timerfd_settime(timer_fd, 0, &(struct itimerspec){{0, 1000}, {0, 1000}}, NULL));
-    CHECK(nanosleep(&MS(20), NULL) == 0 && read_count(timer_fd) >= 20000);
+    OK(timerfd_settime(timer_fd, 0, &(struct itimerspec){{0, 1000}, {0, 1000}}, nullptr));
+    CHECK(nanosleep(&MS(20), nullptr) == 0 && read_count(timer_fd) >= 20000);
     close(timer_fd);
 }
 
-static void test_signalfd(void) {
+static void test_signalfd() {
     struct signalfd_siginfo info;
     sigset_t exits = mask(SIG_BLOCK, SIGCHLD);
     int fd = signalfd(-1, &exits, SFD_NONBLOCK);
@@ -94,7 +94,7 @@ static void test_signalfd(void) {
     CHECK(RAW(signalfd, fd, &others, 8) == fd && poll(&readable, 1, 0) == 1);
 }
 
-int main(void) {
+int main() {
     test_alarms();
     test_timerfd();
     test_signalfd();
