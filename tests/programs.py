@@ -12,14 +12,15 @@ import subprocess
 import sysconfig
 import tomllib
 from collections.abc import Callable
+from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
 REQUIRE_VARIABLE = "FAULTLINE_TEST_REQUIRE_PROGRAMS"
-_GO_MINOR_MIN = 21  # the first release that compiles for WASI
-_OXLINT_VERSION = "1.99.0"  # each release adds rules; `.ci/run` reads this line
+_OXLINT_VERSION = "1.101.0"  # each release adds rules; `.ci/run` reads this line
+SYSTEM_PYTHON = "/usr/bin/python3"  # a user's interpreter, which may be older than faultline's own
 
 # `@needs("etcd", "etcdctl")` calls `require` for each program, before the test's fixtures are set up.
 needs = pytest.mark.needs
@@ -40,22 +41,21 @@ def _find_postgres(name: str) -> str | None:
     return shutil.which(name, path=os.pathsep.join([*os.get_exec_path(), *folders]))
 
 
-def _find_go(name: str) -> str | None:
+def _find_release(minimum: tuple[int, ...], option: str, name: str) -> str | None:
+    """Find a program that prints a version of at least `minimum` when it is run with `option`."""
     path = shutil.which(name)
     if path is None:
         return None
-    output = subprocess.run([path, "version"], capture_output=True, text=True, check=False).stdout
-    version = re.search(r"go1\.(\d+)", output)
-    return path if version and int(version[1]) >= _GO_MINOR_MIN else None
+    return path if _read_version(path, option) >= minimum else None
 
 
-def _find_node_release(name: str) -> str | None:
-    """Find a release such as `node24` under that name, or as `node`."""
-    path = shutil.which(name) or shutil.which("node")
-    if path is None:
-        return None
-    output = subprocess.run([path, "--version"], capture_output=True, text=True, check=False).stdout
-    return path if output.startswith(f"v{name.removeprefix('node')}.") else None
+@cache
+def _read_version(path: str, option: str) -> tuple[int, ...]:
+    output = subprocess.run([path, option], capture_output=True, text=True, check=False).stdout
+    version = re.search(r"\d+(\.\d+)*", output)
+    if version is None:
+        return ()
+    return tuple(map(int, version[0].split(".")))
 
 
 def _find_oxlint(name: str) -> str | None:
@@ -87,37 +87,46 @@ class Program(NamedTuple):
 
 _INSTALL_PATRONI = "pipx install 'patroni[etcd3,psycopg3]'"
 _INSTALL_OXLINT = f"npm install --global oxlint@{_OXLINT_VERSION}"
+_INSTALL_RUST = "rustup default stable, for Rust 1.100 or later"
+_INSTALL_GCC = "micromamba install -c conda-forge gcc=16 gxx=16"
 PROGRAMS = {
-    "Python.h": Program("apt-get install python3-dev", "brew install python", _find_python_header),
-    "c++": Program("apt-get install g++", "xcode-select --install"),
-    "cc": Program("apt-get install gcc libc6-dev", "xcode-select --install"),
+    # The shim supports Python 3.9, but the programs that test it use the features of 3.11.
+    SYSTEM_PYTHON: Program("apt-get install python3", "not available", partial(_find_release, (3, 11), "--version")),
+    "Python.h": Program("uv python install 3.15", "brew install python", _find_python_header),
+    "c++": Program(_INSTALL_GCC, "xcode-select --install"),
+    "cc": Program(_INSTALL_GCC, "xcode-select --install"),
     "chromium": Program("apt-get install chromium", "brew install --cask chromium", _find_chromium),
-    "clang-format-14": Program("apt-get install clang-format-14", "brew install llvm@14"),
+    "clang-format-22": Program("apt-get install clang-format-22", "brew install llvm@22"),
     "consul": Program("micromamba install -c conda-forge consul", "brew install hashicorp/tap/consul"),
-    "cppcheck": Program("apt-get install cppcheck", "brew install cppcheck"),
+    "cppcheck": Program(
+        "micromamba install -c conda-forge cppcheck",
+        "brew install cppcheck",
+        partial(_find_release, (2, 20), "--version"),  # Debian 12's release predates C23
+    ),
     "etcd": Program("apt-get install etcd-server", "brew install etcd"),
     "etcdctl": Program("apt-get install etcd-client", "brew install etcd"),
     "gdb": Program("apt-get install gdb", "not needed"),
     "git": Program("apt-get install git", "xcode-select --install"),
-    "go": Program(f"install Go 1.{_GO_MINOR_MIN} or later from go.dev", "brew install go", _find_go),
-    "javac": Program("apt-get install default-jdk-headless", "brew install openjdk"),
+    "go": Program("install Go 1.27 from go.dev", "brew install go", partial(_find_release, (1, 27), "version")),
+    "javac": Program(
+        "micromamba install -c conda-forge openjdk=25",
+        "brew install openjdk",
+        partial(_find_release, (25,), "--version"),
+    ),
     "mosquitto": Program("apt-get install mosquitto", "brew install mosquitto", _find_server),
     "native": Program("see 'native sim' in faultline doctor", "not available", _find_native_runtime),
     "nginx": Program("apt-get install nginx-light", "brew install nginx", _find_server),
-    "node": Program("apt-get install nodejs", "brew install node"),
-    "node20": Program("nvm install 20", "brew install node@20", _find_node_release),
-    "node24": Program("nvm install 24", "brew install node@24", _find_node_release),
+    "node": Program("nvm install 26", "brew install node", partial(_find_release, (26,), "--version")),
     "openssl": Program("apt-get install openssl", "brew install openssl"),
     "oxlint": Program(_INSTALL_OXLINT, _INSTALL_OXLINT, _find_oxlint),
     "patroni": Program(_INSTALL_PATRONI, _INSTALL_PATRONI),
     "postgres": Program("apt-get install postgresql", "brew install postgresql@17", _find_postgres),
     "promtool": Program("apt-get install prometheus", "brew install prometheus"),
-    "python3.11": Program("uv python install 3.11", "brew install python@3.11"),
     "python3.15": Program("uv python install 3.15", "brew install python@3.15"),
     "redis-cli": Program("apt-get install redis-tools", "brew install redis"),
     "redis-server": Program("apt-get install redis-server", "brew install redis"),
     "ruby": Program("apt-get install ruby", "brew install ruby"),
-    "rustc": Program("apt-get install rustc", "brew install rust"),
+    "rustc": Program(_INSTALL_RUST, "brew install rust", partial(_find_release, (1, 100), "--version")),
     "serf": Program("apt-get install serf", "go install github.com/hashicorp/serf/cmd/serf@latest"),
     "setpriv": Program("apt-get install util-linux", "not available"),
     "shellcheck": Program("apt-get install shellcheck", "brew install shellcheck"),

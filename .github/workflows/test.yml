@@ -20,7 +20,7 @@ jobs:
   linux:
     runs-on: ubuntu-latest
     timeout-minutes: 120
-    # .ci/run needs root and Debian 12's packages. Unlike the python images, this one has no second Python on PATH.
+    # .ci/run needs root and Debian 12's packages.
     container: &container
       image: buildpack-deps:bookworm
       # The cleanup tests need an init process that reaps orphans. An unprivileged container forbids personality(2),
@@ -39,12 +39,29 @@ jobs:
       - &trust-checkout
         name: Let root run git in the runner's checkout
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      # Debian 12's toolchains are too old. The Python of setup-python is built for Ubuntu, and does not run here.
       - &micromamba
         uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
+          # Some tests run programs as another user, who cannot read the home directory.
+          micromamba-root-path: /opt/micromamba
+          environment-name: toolchains
+          create-args: --channel conda-forge python=3.15 gcc=16 gxx=16 nodejs=26 openjdk=25
+      - &toolchains-on-path
+        name: Put the toolchains on PATH
+        run: echo /opt/micromamba/envs/toolchains/bin >>"$GITHUB_PATH"
+      - &go
+        uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
+      - &rust
+        uses: dtolnay/rust-toolchain@master
+        with:
+          toolchain: "1.100"
       - &allow-namespaces
         name: Let ordinary users create namespaces, which Ubuntu restricts
         run: |
@@ -65,6 +82,9 @@ jobs:
       - *checkout
       - *trust-checkout
       - *micromamba
+      - *toolchains-on-path
+      - *go
+      - *rust
       - *allow-namespaces
       - run: .ci/run --shard ${{ strategy.job-index }}/${{ strategy.job-total }}
 
@@ -75,7 +95,16 @@ jobs:
       - *checkout
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - *go
+      - *rust
       # Tests that need Linux, or a program from tests/programs.py that the runner lacks, are skipped. PostgreSQL is
       # not linked into PATH, but its server files search Homebrew's folder.
       - run: brew install etcd mosquitto postgresql@17 redis tmux

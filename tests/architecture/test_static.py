@@ -49,23 +49,41 @@ def test_shellcheck_finds_nothing() -> None:
 def test_c_is_formatted() -> None:
     files = [path for path in paths() if path.endswith((".c", ".cpp", ".h"))]
     style = SOURCE_DIR / "runtime/.clang-format"
-    done = run(require("clang-format-14"), f"--style=file:{style}", "--dry-run", "--Werror", *files)
+    done = run(require("clang-format-22"), f"--style=file:{style}", "--dry-run", "--Werror", *files)
     assert files
     assert done.returncode == 0, done.stderr
 
 
-def test_cppcheck_finds_nothing() -> None:
-    files = [path for path in paths() if path.endswith((".c", ".cpp"))]
+def run_cppcheck(*files: str | Path) -> subprocess.CompletedProcess[str]:
     checks = ("--enable=warning,performance,portability", "--inline-suppr", "--error-exitcode=1")
-    macros = ("-D_GNU_SOURCE", "-D_Noreturn=__attribute__((noreturn))")  # Cppcheck knows only the attribute
-    done = run(require("cppcheck"), *checks, "--quiet", "--platform=unix64", *macros, *files)
+    language = ("--std=c23", "--platform=unix64", "-D_GNU_SOURCE")
+    without_assembly = "-D__asm__(...)="  # Cppcheck cannot parse a variable that is bound to a register
+    return run(require("cppcheck"), *checks, "--quiet", *language, without_assembly, *files)
+
+
+def test_cppcheck_finds_nothing() -> None:
+    done = run_cppcheck(*(path for path in paths() if path.endswith((".c", ".cpp"))))
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_cppcheck_finds_a_bug_in_c23_that_uses_the_runtimes_headers(tmp_path: Path) -> None:
+    source = f"""
+        #include "{SOURCE_DIR}/runtime/runtime.h"
+        long planted() {{
+            constexpr int COUNT = 2;
+            long times[COUNT] = {{node->now}};
+            return times[COUNT];
+        }}
+    """
+    (tmp_path / "planted.c").write_text(source)
+    done = run_cppcheck(tmp_path / "planted.c")
+    assert done.returncode == 1
+    assert "[arrayIndexOutOfBounds]" in done.stderr
 
 
 @needs("native")
 def test_native_runtime_compiles_without_warnings(tmp_path: Path) -> None:
-    # A handler must declare the arguments before the ones that it uses.
-    compile_runtime(tmp_path, "-Werror", "-Wall", "-Wextra", "-Wshadow", "-Wno-unused-parameter")
+    compile_runtime(tmp_path, "-Werror", "-Wall", "-Wextra", "-Wshadow")
     assert (tmp_path / "faultline-runtime").is_file()
 
 

@@ -52,17 +52,19 @@ def test_stderr_of_a_silent_node_is_quoted(runtime, command):
     assert log == "unknown field: id\n\n"
 
 
-def test_typescript_runs_in_a_new_release(tmp_path, monkeypatch):
-    (tmp_path / "node").symlink_to(require("node24"))
-    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+@needs("node")
+def test_typescript_runs_directly(tmp_path):
     (script := tmp_path / "node.ts").write_text(TYPESCRIPT)
     assert run(resolve_runtime([str(script)])) == [(5, "typed")]
 
 
-def test_typescript_in_an_old_release_needs_transpiling(runtime):
+def test_typescript_without_type_stripping_needs_transpiling(runtime):
+    """Before 22.18, Node.js behaves as it does with this option."""
     (script := runtime / "node.ts").write_text(TYPESCRIPT)
-    error, _ = fail_to_start(runtime, "sim", require("node20"), str(script))
-    assert "Node.js v20." in error
+    (node := runtime / "node").write_text(f'#!/bin/sh\nexec "{require("node")}" --no-strip-types "$@"\n')
+    node.chmod(0o700)
+    error, _ = fail_to_start(runtime, "sim", str(node), str(script))
+    assert re.search(r"Node\.js v\d+\.", error)
     assert f"transpile it: npx esbuild {script} " in error
 
 

@@ -55,7 +55,9 @@ def traceback(message, path="/src/db.py"):
         pytest.param("db.js", "node db.js", "TypeError", marks=needs("node")),
         pytest.param("db.go", "go run db.go", "panic: strings: negative Repeat count", marks=needs("go")),
         pytest.param("Db.java", "javac Db.java && java Db", "NumberFormatException", marks=needs("javac")),
-        pytest.param("db.rs", "rustc -g db.rs && ./db", "overflow when subtracting", marks=needs("rustc")),
+        pytest.param(
+            "db.rs", "rustc --edition=2024 -g db.rs && ./db", "overflow when subtracting", marks=needs("rustc")
+        ),
     ],
 )
 def test_trace_is_quoted_with_the_users_line(tmp_path, file, command, message):

@@ -113,7 +113,7 @@ def test_gdb_stops_in_the_caller_of_the_rust_function(tmp_path, monkeypatch, cap
     monkeypatch.chdir(tmp_path)
     copy_examples(tmp_path)
     Path("db.rs").write_text(RUST)
-    subprocess.run(["rustc", "-g", "db.rs"], check=True)
+    subprocess.run(["rustc", "--edition=2024", "-g", "db.rs"], check=True)
     Path("db.toml").write_text('[server.db]\ncommand = ["./db"]\n')
     assert run(["sim", "db.toml", "--faults", "none", "--for", "3s", "--seeds", "0..0", "--out", "."]) == 1
     (repro,) = Path().glob("repro-*.json")

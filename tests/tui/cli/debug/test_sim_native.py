@@ -33,7 +33,7 @@ IDS = ("-w", "unique-ids", "-n", "2", "--rate", "10", "--for", "3s", "--faults",
 def counter(tmp_path_factory):
     path = tmp_path_factory.mktemp("rust with a space") / "node"  # which is not Node.js
     source = shutil.copy(NODES / "counter.rs", path.parent)
-    subprocess.run([require("rustc"), "--edition=2021", "-Dwarnings", "-g", source, "-o", path], check=True)
+    subprocess.run([require("rustc"), "--edition=2024", "-Dwarnings", "-g", source, "-o", path], check=True)
     return str(path)
 
 

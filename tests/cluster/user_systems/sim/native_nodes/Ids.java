@@ -1,8 +1,4 @@
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.util.UUID;
-import java.util.concurrent.Executors;
-import java.util.concurrent.TimeUnit;
+import module java.base;
 
 /** Generates random IDs on a pool of timer threads. */
 public class Ids {
@@ -13,12 +9,12 @@ public class Ids {
     static void reply(String line) {
         String type = field(line, "type");
         String id = type.equals("init") ? "" : ",\"id\":\"" + UUID.randomUUID() + System.nanoTime() + "\"";
-        System.out.println(String.format(
+        IO.println(String.format(
                 "{\"src\":\"%s\",\"dest\":\"%s\",\"body\":{\"type\":\"%s_ok\",\"in_reply_to\":%s%s}}",
                 field(line, "dest"), field(line, "src"), type, field(line, "msg_id"), id));
     }
 
-    public static void main(String[] arguments) {
+    static void main() {
         var pool = Executors.newScheduledThreadPool(3);
         var input = new BufferedReader(new InputStreamReader(System.in));
         input.lines().forEach(line -> pool.schedule(() -> reply(line), 20, TimeUnit.MILLISECONDS));

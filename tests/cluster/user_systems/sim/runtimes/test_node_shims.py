@@ -35,8 +35,7 @@ def test_timers_take_virtual_time(tmp_path):
     ]
 
 
-@pytest.mark.parametrize("interpreter", ["node20", "node24"])
-def test_imported_files_are_reported(interpreter, tmp_path):
+def test_imported_files_are_reported(tmp_path):
     files = {
         "node.mjs": "import './a.mjs'; process.stdin.on('data', () => import('./late.mjs'));",
         "a.mjs": "import './b.cjs';",
@@ -46,7 +45,7 @@ def test_imported_files_are_reported(interpreter, tmp_path):
     }
     for name, source in files.items():
         (tmp_path / name).write_text(source)
-    with NodeProcess(resolve_runtime([require(interpreter), str(tmp_path / "node.mjs")]), "n0", 0) as process:
+    with NodeProcess(resolve_runtime([require("node"), str(tmp_path / "node.mjs")]), "n0", 0) as process:
         imports = {*process.start().imports, *process.tick(1, [b""]).imports}
     assert imports == {str(tmp_path / name) for name in files}
 
@@ -107,7 +106,7 @@ def test_go_program_runs_in_virtual_time(tmp_path):
 
 @needs("go")
 def test_go_build_selects_the_portable_terminal_check_of_logrus(tmp_path):
-    (tmp_path / "go.mod").write_text("module node\ngo 1.21\n")
+    (tmp_path / "go.mod").write_text("module node\ngo 1.27\n")
     (tmp_path / "main.go").write_text('package main\nimport _ "node/logrus"\nfunc main() {}')
     (logrus := tmp_path / "logrus").mkdir()
     (logrus / "logger.go").write_text("package logrus\nconst hasColor = isTerminal")

@@ -1,4 +1,4 @@
-"""Compares the Python shim with the real interpreter, in an old and a new release."""
+"""Compares the Python shim with the real interpreter, in the system's older release and in faultline's own."""
 
 import re
 import subprocess
@@ -14,13 +14,15 @@ from cluster.user_systems.sim.runtimes.choice import resolve_runtime
 from cluster.user_systems.sim.runtimes.turns import NodeExited, NodeRefused
 from tests.cluster.user_systems.sim.programs import list_unsimulated, run
 from tests.cluster.user_systems.sim.runtimes.python_programs import PRELUDE, PROGRAMS, READERS, REFUSED
-from tests.marks import exhaustive_except, slow_except
-from tests.programs import require
+from tests.marks import exhaustive_except
+from tests.programs import SYSTEM_PYTHON, require
 
 pytestmark = pytest.mark.processes
 
+INTERPRETERS = [SYSTEM_PYTHON, "python3.15"]
 
-@pytest.fixture(scope="module", params=slow_except(["python3.11", "python3.15"], ["python3.15"]))
+
+@pytest.fixture(scope="module", params=[pytest.param(name, marks=pytest.mark.exhaustive) for name in INTERPRETERS])
 def runtime(request, tmp_path_factory):
     """All programs have the same path, so that they share a fork server."""
     folder = tmp_path_factory.mktemp("python")

@@ -78,7 +78,7 @@ time.sleep(99)
     ("name", "source", "build", "command"),
     [
         pytest.param("main.go", GO, "go build main.go faultline_state.go", ["./main"], marks=needs("go")),
-        pytest.param("main.rs", RUST, "rustc main.rs", ["./main"], marks=needs("rustc")),
+        pytest.param("main.rs", RUST, "rustc --edition=2024 main.rs", ["./main"], marks=needs("rustc")),
         pytest.param("Main.java", JAVA, "javac Main.java", ["java", "Main"], marks=needs("javac")),
         pytest.param("main.py", PYTHON, "true", [sys.executable, "main.py"]),
     ],
