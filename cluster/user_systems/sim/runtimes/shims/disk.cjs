@@ -8,6 +8,7 @@ const { createHook } = require('async_hooks');
 const { createHash } = require('crypto');
 const fs = require('fs');
 const path = require('path');
+const { promisify } = require('util');
 const simulator = require('./simulator.cjs');
 
 const { FAULTLINE_DATA, FAULTLINE_DIRECTORIES, FAULTLINE_DISK, FAULTLINE_SEED } = process.env;
@@ -38,7 +39,7 @@ const CHANGES = {
   rmSync: ['remove', 0],
   mkdir: ['mkdir', 0],
 };
-const READS = ['access', 'fstat', 'lstat', 'read', 'readBuffers', 'readdir', 'stat'];
+const READS = ['access', 'fstat', 'lstat', 'read', 'readBuffers', 'readdir', 'readdirRecursive', 'stat'];
 const opened = new Map(); // descriptor -> { file, isSynced }. An entry can outlive its descriptor.
 let binding;
 let root;
@@ -201,6 +202,82 @@ function splitWriteFile() {
   };
 }
 
+// Node.js 26 runs `readFile` and `writeFile` as native jobs, which open, transfer and close without calling the binding.
+// This makes the job's `run` call `perform` instead. A job hides its arguments, so they are noted when it is created.
+function replaceJob(jobName, functionName, toJobArguments, perform) {
+  const Job = binding[jobName];
+  if (!Job) return;
+  let noted;
+  // The promise API looks up the class on each call.
+  binding[jobName] = function (...args) {
+    noted = args;
+    return new Job(...args);
+  };
+  // The callback API has its own reference to the class.
+  const original = fs[functionName];
+  fs[functionName] = (...args) => {
+    noted = toJobArguments(...args);
+    try {
+      return original(...args);
+    } finally {
+      noted = undefined;
+    }
+  };
+  const { run } = Job.prototype;
+  Job.prototype.run = function () {
+    if (!noted) return run.call(this);
+    const args = noted;
+    noted = undefined;
+    // An exception in the callback must not become a rejection.
+    const complete = (...results) => process.nextTick(() => this.ondone(...results));
+    perform(...args).then((results) => complete(null, ...results), complete);
+    return undefined;
+  };
+}
+
+function splitFileJobs() {
+  const [open, write, close] = [fs.open, fs.writeFile, fs.close].map(promisify);
+  const toReadArguments = (file, options) => [file, options?.flag];
+  // Given a descriptor and a size of 0 in place of the content, Node.js reads to the end and closes the file.
+  const openForReading = async (file, flags) => [undefined, await open(file, flags), 0];
+  replaceJob('ReadFileJob', 'readFile', toReadArguments, openForReading);
+
+  const toWriteArguments = (file, data, options) => {
+    const encoding = typeof options === 'string' ? options : options?.encoding;
+    return [file, options?.flag || 'w', options?.mode, data, encoding];
+  };
+  replaceJob('WriteFileJob', 'writeFile', toWriteArguments, async (file, flags, mode, data, encoding) => {
+    const fd = await open(file, flags, mode);
+    try {
+      await write(fd, data, { encoding });
+    } finally {
+      await close(fd);
+    }
+    return [];
+  });
+}
+
+// The asynchronous `cp` of Node.js 26 copies a directory in one native job.
+function observeCopyJob(schedule) {
+  const { CpDirJob } = binding;
+  if (!CpDirJob) return;
+  binding.CpDirJob = function (...args) {
+    const job = new CpDirJob(...args);
+    const place = locate(args[1]);
+    if (!place) return job;
+    const delayed = { run: () => void schedule(start, chooseDelayUs('copy')) };
+    function start() {
+      const end = announce('copy', [place]);
+      job.ondone = (...results) => {
+        end();
+        delayed.ondone(...results);
+      };
+      job.run();
+    }
+    return delayed;
+  };
+}
+
 // `readdir` sorts its result, but `opendir` would show the order of the real file system.
 function orderListings() {
   let prototype; // of the native directory handle, which only a hook can reach
@@ -244,6 +321,8 @@ function installDisk(schedule) {
   for (const [name, change] of Object.entries(CHANGES)) observe(name, change, schedule);
   for (const name of READS) observe(name, [null, 0], schedule);
   splitWriteFile();
+  splitFileJobs();
+  observeCopyJob(schedule);
   if (FAULTLINE_DIRECTORIES) orderListings();
 }
 

@@ -640,6 +640,7 @@ function installWarnings() {
   warnAll('process.execve', process, ['execve']);
   for (const owner of [fs, fs.promises]) {
     warnAll('mkdtempDisposable', owner, ['mkdtempDisposable', 'mkdtempDisposableSync']);
+    warnAll('mkstemp', owner, ['mkstemp', 'mkstempSync']);
     warnAll('a file watcher', owner, ['watch', 'watchFile']);
   }
   // A referenced watcher would keep the real event loop from draining.

@@ -22,7 +22,7 @@ from tests.cluster.user_systems.sim.disk import storage_node
 from tests.cluster.user_systems.sim.programs import PYTHON, run, write_program
 from tests.cluster.user_systems.sim.test_driver import make_plan
 from tests.macos.interpreter import build_interpreter
-from tests.programs import require
+from tests.programs import SYSTEM_PYTHON, require
 
 pytestmark = pytest.mark.exhaustive
 
@@ -120,6 +120,15 @@ const writers = [
     fs.renameSync('d/e/f', name);
     fs.rmSync('d', { recursive: true });
   },
+  async (name) => {
+    fs.mkdirSync('d');
+    fs.writeFileSync('d/f', 'x');
+    await fsp.cp('d', 'e', { recursive: true });
+    fs.renameSync('e/f', name);
+    fs.rmSync('d', { recursive: true });
+    fs.rmdirSync('e');
+  },
+  async (name) => promisify(fs.writeFile)(name, await fsp.readFile('s0', 'hex'), 'hex'),
   async (name) => fs.writeFileSync(name, await promisify(fs.readFile)('no').catch(() => promisify(fs.readFile)('s0'))),
 ];
 const syncs = [
@@ -193,7 +202,7 @@ def run_and_lose_power(runtime, data_dir):
     return output, {path.name: path.read_text().strip() for path in data_dir.iterdir()}, machine.disk.pinned_paths
 
 
-@pytest.mark.parametrize("interpreter", ["python3.11", "python3.15", "node20", "node24"])
+@pytest.mark.parametrize("interpreter", [SYSTEM_PYTHON, "python3.15", "node"])
 def test_exactly_the_synced_data_survives_with_every_api(interpreter, tmp_path):
     path = tmp_path / ("node.py" if "python" in interpreter else "node.mjs")
     path.write_text(PYTHON_WRITERS if "python" in interpreter else NODE_WRITERS)
@@ -207,10 +216,9 @@ def test_exactly_the_synced_data_survives_with_every_api(interpreter, tmp_path):
 @pytest.mark.parametrize(
     ("program", "suffix"),
     [
-        pytest.param("python3.11", "py", marks=pytest.mark.slow),
+        (SYSTEM_PYTHON, "py"),
         ("python3.15", "py"),
-        pytest.param("node20", "mjs", marks=pytest.mark.slow),
-        ("node24", "mjs"),
+        ("node", "mjs"),
         ("go", "go"),
     ],
 )
@@ -327,14 +335,28 @@ def test_real_time_lab_rejects_power():
         parse("power n0", USER_NODE_LAB)
 
 
-def test_concurrent_file_operations_finish_in_any_order(tmp_path):
-    source = """
-        for (const name of 'abcdef') {
-          require('fs').writeFile(`${process.env.FAULTLINE_DATA}/${name}`, '', () => console.log(name));
-        }
+@pytest.mark.parametrize(
+    "call",
+    [
+        "fs.writeFile(name, '', done)",
+        "fs.promises.writeFile(name, '').then(done)",
+        "fs.readFile(name, done)",
+        "fs.promises.readFile(name).then(done)",
+        "fs.readdir('.', { recursive: true }, done)",
+    ],
+)
+def test_concurrent_file_operations_finish_in_any_order(call, tmp_path):
+    source = f"""
+        const fs = require('fs');
+        process.chdir(process.env.FAULTLINE_DATA);
+        for (const name of 'abcdef') {{
+          fs.writeFileSync(name, 'x');
+          const done = () => console.log(name);
+          {call};
+        }}
         process.stdin.resume();
     """
-    runtime = resolve_runtime([require("node24"), "-e", source])
+    runtime = resolve_runtime([require("node"), "-e", source])
     names = [line for _, line in run(runtime, data_dir=str(tmp_path))]
     assert names != sorted(names) == list("abcdef")
 

@@ -1,4 +1,4 @@
-"""Compares the Node.js shim with real Node.js releases. Node.js has no fork server, so every process is fresh."""
+"""Compares the Node.js shim with the real Node.js. Node.js has no fork server, so every process is fresh."""
 
 import signal
 import subprocess
@@ -10,7 +10,6 @@ from cluster.user_systems.sim.runtimes.choice import resolve_runtime
 from cluster.user_systems.sim.runtimes.process import NodeProcess
 from cluster.user_systems.sim.runtimes.turns import NodeExited, NodeRefused
 from tests.cluster.user_systems.sim.programs import list_unsimulated, run
-from tests.marks import slow_except
 from tests.programs import require
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
@@ -184,6 +183,7 @@ UNSIMULATED = {
     "fs.promises.watch(import.meta.filename).next(); fs.statSync(import.meta.filename).size;": None,
     "fs.statSync(import.meta.filename).mtime;": "file times outside $FAULTLINE_DATA",
     "Atomics.waitAsync(new Int32Array(new SharedArrayBuffer(4)), 0, 0);": "Atomics.waitAsync",
+    "fs.mkstempSync(import.meta.filename);": "mkstemp",
     "process.memoryUsage.rss(); process.memoryUsage();": "memory statistics",
     "import { generateKeyPairSync as generate, sign } from 'node:crypto';": None,
     "sign(null, Buffer.of(1), generate('ed25519').privateKey);": "key generation",
@@ -192,9 +192,9 @@ UNSIMULATED = {
 }
 
 
-@pytest.fixture(scope="module", params=slow_except(["node20", "node24"], ["node24"]))
-def release(request):
-    return resolve_runtime([require(request.param)])
+@pytest.fixture(scope="module")
+def release():
+    return resolve_runtime([require("node")])
 
 
 @pytest.fixture
