@@ -19,7 +19,7 @@ from cluster.text.input_files import read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
 from cluster.text.output_files import replacing
 
-_FILE_NAME = "committed.json"
+FILE_NAME = "committed.json"
 
 
 class CommittedEntry(msgspec.Struct, frozen=True, order=True):
@@ -39,7 +39,7 @@ class CommittedProgress:
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         try:
-            self._newest = msgspec.json.decode(read_file(directory / _FILE_NAME, STATE_BYTES_MAX), type=CommittedEntry)
+            self._newest = msgspec.json.decode(read_file(directory / FILE_NAME, STATE_BYTES_MAX), type=CommittedEntry)
         except (OSError, *UNDECODABLE):
             self._newest = CommittedEntry()
         self._saved = self.previous = self._newest
@@ -60,6 +60,6 @@ class CommittedProgress:
         if self._newest == self._saved:
             return
         with suppress(OSError):
-            with replacing(self._directory / _FILE_NAME, self._directory / f"{_FILE_NAME}.new") as partial:
+            with replacing(self._directory / FILE_NAME, self._directory / f"{FILE_NAME}.new") as partial:
                 partial.write_bytes(msgspec.json.encode(self._newest) + b"\n")
             self._saved = self._newest

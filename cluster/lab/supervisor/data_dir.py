@@ -6,10 +6,13 @@ Invariants:
   and the loss of acknowledged writes.
 - A directory without `group.json` comes from an older release. Its nodes are inferred from the subdirectories, and
   its initial voters from their logs.
+- A name alone does not make a file faultline's. A directory that no lab has used must not have any of a lab's names,
+  and `erase_node_data` deletes only logs and snapshots.
 """
 
 import fcntl
 import os
+import re
 import stat
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, suppress
@@ -21,7 +24,9 @@ from cluster.core.errors import UNDECODABLE, CorruptLog, EnvironmentFailed, Newe
 from cluster.core.raft.membership import Membership, decode_membership
 from cluster.core.raft.messages import EntryKind, Snapshot
 from cluster.core.types import NODES_MAX, NodeId, is_node_id, sorted_by_number
+from cluster.lab.supervisor import committed
 from cluster.lab.supervisor.profiles import DEFAULT_NODES, nodes_of, voters_of
+from cluster.runtime.retention import remove
 from cluster.storage import segment_files, snapshot_files, wal_replay
 from cluster.telemetry.specs import LabSpec
 from cluster.text.input_files import RejectedFile, read_file
@@ -31,6 +36,8 @@ from cluster.text.phrases import format_count
 
 VERSION = 1
 _MEMBERSHIP_FILE_NAME = "group.json"
+_LOCK_FILE_NAME = "opened"
+_NODE_FILE_NAME = re.compile(r"wal-\d{8}\.(log|new)|snap-\d{16}\.(bin|new)")
 _REPAIR_HINT = "delete it to rebuild the membership from the node directories"
 
 
@@ -54,9 +61,15 @@ class _VersionHeader(msgspec.Struct):
 
 
 def apply_stored_membership(spec: LabSpec) -> LabSpec:
-    """Return the spec with the nodes and initial voters of its data directory. Raise `UsageError` on a conflict."""
+    """Return the spec with the nodes and initial voters of its data directory.
+
+    Raise `UsageError` on a conflict, or if the lab would take over files that are not a lab's.
+    """
     directory = Path(spec.data_dir)
-    membership = read_membership(directory) if spec.data_dir else None
+    membership = None
+    if spec.data_dir:
+        _reject_foreign_files(directory)
+        membership = read_membership(directory)
     if membership is None:
         return msgspec.structs.replace(spec, nodes=spec.nodes or DEFAULT_NODES)
     count = len(membership.nodes)
@@ -77,6 +90,27 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
         node_names=membership.nodes,
         initial_voters=membership.initial_voters,
     )
+
+
+def _reject_foreign_files(directory: Path) -> None:
+    node_dirs = [path for path in directory.glob("n*") if is_node_id(path.name)]
+    if os.path.exists(directory / _LOCK_FILE_NAME) or any(map(_list_node_files, node_dirs)):
+        return  # a lab has used it, or `recover` has created it
+    for path in (*sorted(node_dirs), directory / _MEMBERSHIP_FILE_NAME, directory / committed.FILE_NAME):
+        if os.path.lexists(path):
+            raise UsageError(
+                f"{path} is not a lab's data, and a lab needs that name: choose a new directory for --data"
+            )
+
+
+def _list_node_files(node_dir: Path) -> list[Path]:
+    return [path for path in node_dir.glob("*") if _NODE_FILE_NAME.fullmatch(path.name)]
+
+
+def erase_node_data(node_dir: Path) -> None:
+    """Delete a built-in node's log and snapshots. Whatever else the user keeps in its directory stays."""
+    for path in _list_node_files(node_dir):
+        remove(path)
 
 
 def read_membership(directory: Path) -> StoredMembership | None:
@@ -136,12 +170,12 @@ def lock_data_dir(path: Path, spec: LabSpec, stack: ExitStack) -> int:
     """
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
-        lock_fd = os.open(path / "opened", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK, 0o600)
+        lock_fd = os.open(path / _LOCK_FILE_NAME, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK, 0o600)
     except OSError as error:
         raise EnvironmentFailed(f"cannot use {path} for data: {error.strerror}") from error
     stack.callback(os.close, lock_fd)
     if not stat.S_ISREG(os.fstat(lock_fd).st_mode):
-        raise RejectedFile(str(path / "opened"), "is not a regular file")
+        raise RejectedFile(str(path / _LOCK_FILE_NAME), "is not a regular file")
     try:
         fcntl.flock(lock_fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -149,7 +183,7 @@ def lock_data_dir(path: Path, spec: LabSpec, stack: ExitStack) -> int:
     text = os.read(lock_fd, 32).decode("ascii", "replace").strip()
     if text and not (text.isdecimal() and len(text) < 10):
         raise EnvironmentFailed(
-            f"{path / 'opened'} is damaged: "
+            f"{path / _LOCK_FILE_NAME} is damaged: "
             "replace its contents with a number greater than the number of times this directory has been used"
         )
     # Another lab may have used the directory between the first read and the lock.
@@ -160,7 +194,7 @@ def lock_data_dir(path: Path, spec: LabSpec, stack: ExitStack) -> int:
     try:
         os.pwrite(lock_fd, f"{times_opened}\n".encode(), 0)
     except OSError as error:
-        raise EnvironmentFailed(f"cannot write {path / 'opened'}: {error.strerror}") from error
+        raise EnvironmentFailed(f"cannot write {path / _LOCK_FILE_NAME}: {error.strerror}") from error
     write_membership(path, spec, nodes_of(spec))  # last, so that a failed claim does not fix the membership
     return times_opened * 10_000
 

@@ -158,7 +158,10 @@ class ProcessLauncher:
         """Delete everything that a node has stored. The node must be down."""
         assert not self._fleet.has_process(node), f"{node} still has a process"
         remove_leaked_segments(self._data_dir(node))
-        shutil.rmtree(self._data_dir(node), ignore_errors=True)
+        if self._spec.data_dir:
+            data_dir.erase_node_data(self._data_dir(node))
+        else:  # it is inside the run directory
+            shutil.rmtree(self._data_dir(node), ignore_errors=True)
         self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
 
     def _create_data_dir(self, node: NodeId) -> None:

@@ -57,7 +57,25 @@ def test_added_nodes_are_restored_and_the_original_options_still_work(tmp_path: 
         data_dir.apply_stored_membership(asked(tmp_path, 4))
 
 
+@pytest.mark.parametrize("name", ["n1/results.csv", "n2/wal-notes.log", "n3", "group.json", "committed.json"])
+def test_directory_with_foreign_files_of_a_labs_names_is_rejected(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).parent.mkdir(exist_ok=True)
+    (tmp_path / name).write_text("the only copy")
+    before = sorted(tmp_path.rglob("*"))
+    with pytest.raises(UsageError, match=f"{name.partition('/')[0]} is not a lab's data"):
+        opened(tmp_path, 3)
+    assert sorted(tmp_path.rglob("*")) == before
+
+
+def test_erasing_a_node_keeps_the_users_files(tmp_path: Path) -> None:
+    for name in ("wal-00000001.log", "wal-00000002.new", "snap-0000000000000024.bin", "notes.txt", "wal-notes.log"):
+        (tmp_path / name).touch()
+    data_dir.erase_node_data(tmp_path)
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["notes.txt", "wal-notes.log"]
+
+
 def test_empty_node_directories_give_the_nodes_and_the_options_give_the_voters(tmp_path: Path) -> None:
+    (tmp_path / "opened").write_text("1\n")
     for name in ("n1", "n2", "n10", "notes"):
         (tmp_path / name).mkdir()
     assert nodes_of(data_dir.apply_stored_membership(asked(tmp_path))) == ("n1", "n2", "n10")
@@ -68,6 +86,7 @@ def test_empty_node_directories_give_the_nodes_and_the_options_give_the_voters(t
 
 
 def test_newer_or_damaged_group_file_is_rejected(tmp_path: Path) -> None:
+    opened(tmp_path, 3)
     path = tmp_path / "group.json"
     path.write_text('{"version": 2, "members": {}}')
     with pytest.raises(NewerFormat, match=r"version 2 .* up to 1"):
