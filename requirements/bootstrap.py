@@ -6,7 +6,7 @@ Invariants:
 - Only wheels whose SHA-256 is in `requirements/*.txt` or `uv.lock` are installed. Nothing is built from source.
 - One build runs at a time. The lock is held while any installer runs, even one orphaned by a killed start.
 - A marker file is written first and removed last, so an incomplete environment is detected and rebuilt.
-- A directory that is not a virtual environment is never removed.
+- Only an environment that this module has created is ever removed.
 - A failure prints one line and exits with code 4.
 - An optional package (for incidents or speed) without a wheel is skipped and reported once. A required one is an error.
 """
@@ -123,11 +123,21 @@ def remove(env: Environment) -> None:
     """Delete the environment. Raises `BootstrapError` if the path holds anything else."""
     if not env.venv.exists():
         return
-    if not env.venv.is_dir() or (
-        any(env.venv.iterdir()) and not (env.unfinished.exists() or (env.venv / "pyvenv.cfg").is_file())
-    ):
-        raise BootstrapError(f"{env.venv} exists and is not a virtual environment; move it away or set FAULTLINE_VENV")
+    if not _is_own(env):
+        raise BootstrapError(
+            f"{env.venv} cannot be used, and faultline did not create it; move it away or set FAULTLINE_VENV"
+        )
     shutil.rmtree(env.venv)
+
+
+def _is_own(env: Environment) -> bool:
+    if not env.venv.is_dir():
+        return False
+    config = env.venv / "pyvenv.cfg"
+    if not config.is_file():
+        return env.unfinished.exists() or not any(env.venv.iterdir())
+    # The user's own environment has our files too, once we have installed into it. Its command tells them apart.
+    return any(env.venv.glob("faultline-*")) and b" -m venv --without-pip " in config.read_bytes()
 
 
 @contextmanager

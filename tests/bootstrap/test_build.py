@@ -143,11 +143,14 @@ def test_falls_back_to_second_installer(env: Environment, monkeypatch: pytest.Mo
     assert run(env) == 0
 
 
-def test_directory_that_is_not_a_venv_is_never_removed(env: Environment, capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("names", [(), ("pyvenv.cfg",), ("pyvenv.cfg", "faultline-runtime.txt")])
+def test_foreign_directory_is_never_removed(env: Environment, capsys: pytest.CaptureFixture[str], names) -> None:
     env.venv.mkdir()
+    for name in names:
+        (env.venv / name).write_text("command = /usr/bin/python3.11 -m venv .venv")
     (env.venv / "thesis.tex").touch()
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
-    assert "is not a virtual environment" in capsys.readouterr().err
+    assert "faultline did not create it" in capsys.readouterr().err
     assert (env.venv / "thesis.tex").exists()
 
 

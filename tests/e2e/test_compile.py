@@ -47,7 +47,7 @@ def _compiled(place: Path) -> Path:
     assert report["modules"] == len(native.MODULES)
     assert report["path"] == str(place)
     left = {path.name for path in place.parent.iterdir()}
-    assert left == {"made", "tools", "tools.lock"}  # no temporary build files
+    assert left == {"made", "faultline-tools", "faultline-tools.lock"}  # no temporary build files
     return place
 
 
@@ -56,6 +56,14 @@ def faultline(place: Path | str, *args: str, cwd: Path = native.ROOT) -> subproc
     return subprocess.run(
         [sys.executable, "-P", "-m", "tui", *args], env=environ, cwd=cwd, capture_output=True, text=True, check=False
     )
+
+
+@pytest.mark.parametrize("options", [(), ("--remove",)])
+def test_directory_with_the_users_files_is_not_replaced(tmp_path: Path, options: tuple[str, ...]) -> None:
+    (tmp_path / "thesis.tex").touch()
+    done = faultline(tmp_path, "compile", *options)
+    assert (done.returncode, "thesis.tex is not a compiled module" in done.stderr) == (2, True)
+    assert (tmp_path / "thesis.tex").exists()
 
 
 def sim(place: Path | str, cwd: Path, *args: str) -> Any:

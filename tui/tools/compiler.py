@@ -9,6 +9,7 @@ Invariants:
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -22,8 +23,9 @@ from typing import Any
 import msgspec
 import psutil
 
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime import extras, native
+from cluster.text.input_files import starts_with
 
 Progress = Callable[[str], None]
 
@@ -66,6 +68,7 @@ outcomes = [run(Setup(seed=seed, steps=6_000)) for seed in range(int(sys.argv[1]
 cpu_s = time.process_time() - began
 print(json.dumps({"state": native.STATE, "cpu_s": cpu_s, "outcomes": [repr(outcome) for outcome in outcomes]}))
 """
+_MODULE_FILE_NAME = re.compile(r"cluster\.[\w.]+\.so|\w+__mypyc\.so")
 
 
 class BuildResult(msgspec.Struct, frozen=True):
@@ -84,9 +87,10 @@ def compile_modules(on_progress: Progress) -> BuildResult:
     """
     _require_compiler()
     target = native.build_directory()
+    _reject_foreign_files(target)
     with _build_folder(target) as build_dir:
         on_progress("preparing the compiler ...")
-        tools = _compiler_python(target.with_name("tools"))
+        tools = _compiler_python(target.with_name("faultline-tools"))
         on_progress(f"compiling {len(native.MODULES)} modules (takes about a minute) ...")
         _compile(tools, build_dir)
         output = build_dir / "output"
@@ -100,12 +104,22 @@ def compile_modules(on_progress: Progress) -> BuildResult:
 
 def remove_build(target: Path) -> bool:
     """Remove `target`, the directory of the installed build. Return whether it existed."""
+    _reject_foreign_files(target)
     _remove_abandoned_folders(target)
     if not target.exists():
         return False
     (target / native.MANIFEST).unlink(missing_ok=True)  # first, so that a partly removed build is never loaded
     shutil.rmtree(target)
     return True
+
+
+def _reject_foreign_files(target: Path) -> None:
+    """Raise `UsageError` unless `target` holds only a build, because the user can choose that directory."""
+    for path in target.glob("*"):
+        if path.name == native.MANIFEST and starts_with(path, b"for ."):
+            continue
+        if not _MODULE_FILE_NAME.fullmatch(path.name):
+            raise UsageError(f"{path} is not a compiled module: set {native.ENV_VAR} to a new directory")
 
 
 def _require_compiler() -> None:
@@ -128,7 +142,7 @@ def _require_compiler() -> None:
 @contextmanager
 def _build_folder(target: Path) -> Iterator[Path]:
     """Create a temporary build directory next to the installation directory, `target`."""
-    build_dir = target.with_name(f"{target.name}.{os.getpid()}")
+    build_dir = target.with_name(f"faultline-build.{os.getpid()}")
     try:
         _remove_abandoned_folders(target)
         build_dir.mkdir(parents=True)
@@ -141,7 +155,7 @@ def _build_folder(target: Path) -> Iterator[Path]:
 
 def _remove_abandoned_folders(target: Path) -> None:
     """Remove the temporary build directories next to `target` whose `faultline compile` process was killed."""
-    for left in target.parent.glob(f"{target.name}.*"):
+    for left in target.parent.glob("faultline-build.*"):
         if left.suffix[1:].isdecimal() and not psutil.pid_exists(int(left.suffix[1:])):
             shutil.rmtree(left)
 
@@ -181,7 +195,7 @@ def _compile(python: Path, build_dir: Path) -> None:
     # With TMPDIR in the build folder, the temporary files of a killed compiler are removed with it.
     done = _run_command(command, copy, _COMPILE_TIMEOUT_S, {**os.environ, "TMPDIR": str(build_dir)})
     if done.returncode != 0:
-        log = native.build_directory().with_name("compile.log")
+        log = native.build_directory().with_name("faultline-compile.log")
         log.write_text(done.stdout + done.stderr, encoding="utf-8")
         raise EnvironmentFailed(f"compilation failed: {_last_line(done.stderr or done.stdout)} (details: {log})")
 
