@@ -18,14 +18,15 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes import rundir
 from cluster.processes.limits import check_limits
+from cluster.runtime.retention import in_use
 from scenarios.catalog import Incident
 from scenarios.record_writer import write_atomically
 from scenarios.records import RecordsDamaged
 from scenarios.records.outcome import Outcome, UnexpectedExit
-from scenarios.records.retention import in_use, prune
 from scenarios.records.version import write_version
 from scenarios.run.launch import UiProcess, launch
 from scenarios.run.plan import RunPlan, plan_run
+from scenarios.verdict.retention import prune
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from scenarios.watch.request import RunOptions as RunOptions
 

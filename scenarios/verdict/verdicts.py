@@ -23,6 +23,7 @@ import msgspec
 
 from cluster.compat.patches import to_current
 from cluster.core.errors import NewerFormat, UsageError
+from cluster.runtime.retention import in_use
 from cluster.text.input_files import read_file, read_json
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX
 from scenarios.catalog import Incident, UnknownIncident, load_incident
@@ -39,7 +40,6 @@ from scenarios.records.outcome import (
     Verdict,
     ViolationSummary,
 )
-from scenarios.records.retention import in_use
 from scenarios.records.version import check_version
 from scenarios.verdict.metrics import find_fired_alerts
 from scenarios.verdict.stalls import with_stall

@@ -9,8 +9,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from cluster.runtime.retention import in_use
 from scenarios.records import Records, RunParams
-from scenarios.records.retention import in_use
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import condition_holds, spec_for_settings
 from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict

@@ -1,11 +1,13 @@
 """The drill history: a directory with one JSON file for each of the most recent on-call drills."""
 
+import re
 import time
 from pathlib import Path
 
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
+from cluster.runtime.retention import list_results, remove_oldest
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.resumable import describe_write_error, is_active_checkpoint
@@ -14,7 +16,8 @@ from scenarios.drill.report.saved_drill import ENDED_EARLY, SavedDrill, choose_f
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.spec.model import IncidentSpec
 
-SAVED_DRILLS_MAX = 1_000
+SAVED_DRILLS_MAX = 1_000  # years of practice; this many that succeeded are kept, and as many that did not
+_NAME = re.compile(r"\d{8}-\d{6}-[a-z0-9-]+\.json")
 
 
 def save(folder: Path, drill: SavedDrill) -> Path:
@@ -24,9 +27,17 @@ def save(folder: Path, drill: SavedDrill) -> Path:
     """
     path = folder / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(drill.at_s))}-{drill.log.plan.slug}.json"
     write(path, drill)
-    for old in sorted(folder.glob("*-*-*.json"))[:-SAVED_DRILLS_MAX]:
-        old.unlink(missing_ok=True)
+    saved = list_results(folder, _NAME)
+    if len(saved) > SAVED_DRILLS_MAX:  # only then is it worth reading them all
+        remove_oldest(saved, _has_succeeded, SAVED_DRILLS_MAX)
     return path
+
+
+def _has_succeeded(path: Path) -> bool:
+    try:
+        return read(path).succeeded
+    except UsageError:
+        return False
 
 
 def score_and_save(

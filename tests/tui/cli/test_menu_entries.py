@@ -76,9 +76,12 @@ def test_missing_packages_are_flagged_and_the_next_drill_avoids_them(monkeypatch
 def test_server_recordings_are_listed_and_bounded(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(recordings, "state_home", lambda: tmp_path)
     (tmp_path / "menu").mkdir()
-    for number in range(6):
+    for number in range(7):
         (tmp_path / f"menu/0{number}-redis.flt").touch()
     os.truncate(tmp_path / "menu/04-redis.flt", recordings.EARLIER_BYTES_MAX + 1)
+    for name in ("00-redis.flt.html", "mine.flt"):  # the oldest run failed
+        (tmp_path / "menu" / name).touch()
     Path(recordings.prepare_recording("etcd")).touch()
-    assert [path.stem for path in recordings.list_recordings()[1:]] == ["05-redis", "03-redis", "02-redis"]
+    assert [path.stem[:2] for path in recordings.list_recordings()[1:]] == ["06", "05", "03", "02", "00"]
+    assert (tmp_path / "menu/mine.flt").exists()
     assert "etcd run" in [entry.name for entry in entries.list_menu_entries()]

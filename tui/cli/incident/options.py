@@ -58,7 +58,7 @@ JSON_OPTION: Callable[[Callable[..., Any]], Callable[..., Any]] = click.option(
     "--json", "as_json", is_flag=True, help="Print the result as JSON."
 )
 _RUNS_HELP = (
-    "Directory for run records. When it exceeds 200 runs or 1 GiB, the oldest runs that are not in use are deleted."
+    "Directory for run records. It keeps the newest 200 runs that passed, up to 1 GiB, and as many that did not."
 )
 RUNS_OPTION = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
 _BACKENDS_HELP = (

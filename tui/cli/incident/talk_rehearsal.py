@@ -1,9 +1,11 @@
 """Rehearses a talk: runs its steps without the UI, and saves the recording."""
 
 import asyncio
+import re
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.runtime.retention import list_results, remove_oldest
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
@@ -17,7 +19,9 @@ from tui.cli.exits import GOOD, VIOLATION
 from tui.cli.incident.options import print_progress
 from tui.cli.launcher_name import with_launcher_name
 
-RECORDINGS_KEPT = 30
+RECORDINGS_KEPT = 30  # more talks than one speaker gives; as many failed rehearsals are kept too
+_FAILED_SUFFIX = ".failed.flt"
+_RECORDING_NAME = re.compile(r"[0-9a-f]{16}(\.failed|\.running)?\.flt")
 _PROGRESS_INTERVAL_S = 5  # most steps take less, and print only their caption
 
 
@@ -31,22 +35,27 @@ def rehearse_talk(talk: Talk, runs_dir: Path) -> int:
         return GOOD if is_ready else VIOLATION
     path = recording_path(talk, runs_dir)
     path.parent.mkdir(mode=0o700, exist_ok=True)
-    attempt = path.with_suffix(".failed.flt")
-    attempt.unlink(missing_ok=True)
-    for old in sorted(path.parent.glob("*.flt"), key=lambda file: file.stat().st_mtime)[:-RECORDINGS_KEPT]:
-        if old != path:
-            old.unlink()
+    _remove_old_recordings(path)
+    attempt = path.with_suffix(".running.flt")
+    attempt.unlink(missing_ok=True)  # a killed rehearsal leaves it
     try:
         is_ready = asyncio.run(_record_steps(talk, attempt))
     except BaseException:
         attempt.unlink(missing_ok=True)
         raise
     if not is_ready:
-        print(with_launcher_name(f"NOT READY. To examine the run: faultline replay {quote_path(str(attempt))}"))
+        failed = attempt.replace(path.with_suffix(_FAILED_SUFFIX))
+        print(with_launcher_name(f"NOT READY. To examine the run: faultline replay {quote_path(str(failed))}"))
         return VIOLATION
     save_rehearsal(talk, attempt, runs_dir)
     print(f"{summary}; the recording is saved")
     return GOOD
+
+
+def _remove_old_recordings(current: Path) -> None:
+    others = [path for path in list_results(current.parent, _RECORDING_NAME) if path != current]
+    others.sort(key=lambda path: path.stat().st_mtime, reverse=True)
+    remove_oldest(others, lambda path: path.suffixes == [".flt"], RECORDINGS_KEPT)
 
 
 async def _record_steps(talk: Talk, record: Path) -> bool:

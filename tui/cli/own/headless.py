@@ -56,8 +56,8 @@ def run_own_headless(spec: LabSpec, steps: Steps, duration_us: Micros, runs_max:
     code = GOOD
     for number in range(runs_max):
         seed = None if spec.seed is None else (spec.seed + number) % (SEED_MAX + 1)
-        run_spec = with_kept_files(replace(spec, seed=seed))
-        run = asyncio.run(run_once(run_spec, steps, duration_us, output))
+        with with_kept_files(replace(spec, seed=seed)) as run_spec:
+            run = asyncio.run(run_once(run_spec, steps, duration_us, output))
         verdict = run.derive_verdict()
         interrupted = RunVerdict(Verdict.UNKNOWN, verdict.reason, ExitCode.INTERRUPTED)
         report = UserNodeReport.build(run.reporter, interrupted if run.is_interrupted else verdict)

@@ -5,7 +5,6 @@ The command accepts option values in the syntax of Jepsen's Maelstrom, such as `
 
 import re
 import secrets
-import shutil
 import time
 from collections.abc import Container, Sequence
 from contextlib import suppress
@@ -17,23 +16,26 @@ import click
 from cluster.commands.quantities import parse_duration, parse_number
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
+from cluster.runtime.retention import list_results, remove_oldest
 from cluster.text.input_files import read_text
 from cluster.user_systems.nemesis import check_kinds, resolve_kinds
 from cluster.user_systems.programs.options import PYTHON_NAME, parse_nodes
 from cluster.user_systems.targets import MESSAGE_NODES
 from tui.cli.completers import complete
-from tui.cli.exits import GOOD, print_error
+from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.option_groups import GroupedCommand
 from tui.cli.user_paths import state_home
 
-LOG_DIRS_KEPT = 50  # each run has its own log directory, and only this many of the newest are kept
-KEPT_BYTES_MAX = 1024**3  # of all earlier runs together
+# Of the earlier runs that passed, and again of all others. That is a day of work, in space that a laptop can spare.
+LOG_DIRS_KEPT = 50
+KEPT_BYTES_MAX = 1024**3
 SERVER_OPTIONS = ("param", "init_timeout", "log_dir")  # those of `faultline sim` that need a server file
 
 _LATENCY_MAX_US: Micros = 60 * SECOND
 _NODES_FILE_BYTES_MAX = 64 * 1024
 _OPTION_ESCAPE = "\0"  # makes click treat an option as an argument; no real argument can contain it
-_LOG_DIR_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}\Z")
+_LOG_DIR_NAME = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{4}")
+_PASSED_MARK = "passed"
 
 watch_option = click.option(
     "--watch",
@@ -168,19 +170,20 @@ def create_log_dir() -> str:
     directory = home / "own" / f"{time.strftime('%Y%m%d-%H%M%S')}-{secrets.token_hex(2)}"
     try:
         directory.parent.mkdir(mode=0o700, exist_ok=True)
+        remove_oldest(list_results(directory.parent, _LOG_DIR_NAME), _has_passed, LOG_DIRS_KEPT, KEPT_BYTES_MAX)
         directory.mkdir(mode=0o700)
-        _remove_old_logs(directory.parent)
     except OSError as error:
         print_error(f"the nodes' logs will not be kept: cannot create {directory}: {error.strerror}", GOOD)
         return ""
     return str(directory)
 
 
-def _remove_old_logs(parent: Path) -> None:
-    size = 0
-    runs = sorted((path for path in parent.iterdir() if _LOG_DIR_NAME.match(path.name)), reverse=True)
-    for number, old in enumerate(runs):
-        with suppress(OSError):  # another run may be removing it
-            size += sum(file.stat().st_size for file in old.iterdir())
-        if number >= LOG_DIRS_KEPT or (size > KEPT_BYTES_MAX and number > 1):  # the previous run stays, however large
-            shutil.rmtree(old, ignore_errors=True)
+def mark_unless_failed(log_dir: str, code: int) -> None:
+    """Let later passing runs displace the log directory of a run that has ended with the exit code `code`."""
+    if log_dir and code in (GOOD, INTERRUPTED):
+        with suppress(OSError):  # the directory is then kept as long as a failure's
+            Path(log_dir, _PASSED_MARK).touch(0o600)
+
+
+def _has_passed(log_dir: Path) -> bool:
+    return (log_dir / _PASSED_MARK).exists()

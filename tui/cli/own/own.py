@@ -292,15 +292,16 @@ def command(**options: Any) -> int:
 
     if HANDOVER.previous_entry:  # the menu runs `own SERVER`
         spec = replace(spec, record=prepare_recording(HANDOVER.previous_entry.split()[-1]))
-    spec = with_kept_files(replace(spec, user_nodes=replace(own, duration_us=options["for_us"] or 0)))
-    code = start_and_show_lab(
-        spec,
-        steps,
-        theme=options["theme"],
-        ascii_only=options["ascii_only"],
-        reads_stdin=options["script"] == "-",
-        share=options["share"],
-    )
+    spec = replace(spec, user_nodes=replace(own, duration_us=options["for_us"] or 0))
+    with with_kept_files(spec) as spec:
+        code = start_and_show_lab(
+            spec,
+            steps,
+            theme=options["theme"],
+            ascii_only=options["ascii_only"],
+            reads_stdin=options["script"] == "-",
+            share=options["share"],
+        )
     if code == VIOLATION and (story := load_story(spec)):
         print(TerminalText("\n".join(ReportStyle(sys.stdout).format_story(story))))
     for label, path in save_run(spec, steps, code).items():

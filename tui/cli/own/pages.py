@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from cluster.failure_story.model import FailureStory
 from cluster.reports.user_node_report import classify_exit_code
+from cluster.runtime.retention import in_use
 from cluster.server_file.arguments import is_address
 from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.model import ServerFile
@@ -28,7 +29,7 @@ from cluster.text.output_files import write_atomically
 from cluster.user_systems.targets import kind_of
 from tui.cli.debug.sweep_progress import interrupt_on_termination
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
-from tui.cli.own.options import create_log_dir, remove_options
+from tui.cli.own.options import create_log_dir, mark_unless_failed, remove_options
 from tui.cli.script_player import Steps
 lazy from cluster.failure_story.builder import build_failure_story
 lazy from cluster.failure_story.records import StoryRecords
@@ -90,12 +91,14 @@ def _read_source_code(path: Path) -> str:
     return ""
 
 
-def with_kept_files(spec: LabSpec) -> LabSpec:
-    """Give the run a new log directory, and a recording there in case it fails."""
+@contextmanager
+def with_kept_files(spec: LabSpec) -> Iterator[LabSpec]:
+    """Give the run a new log directory, and a recording there in case it fails. No other run deletes them meanwhile."""
     assert spec.user_nodes is not None
     log_dir = create_log_dir()
     fallback = log_dir and os.path.join(log_dir, "run.flt")
-    return replace(spec, fallback_record=fallback, user_nodes=replace(spec.user_nodes, log_dir=log_dir))
+    with in_use(Path(log_dir)):
+        yield replace(spec, fallback_record=fallback, user_nodes=replace(spec.user_nodes, log_dir=log_dir))
 
 
 def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: Sequence[Event] = ()) -> dict[str, str]:
@@ -121,6 +124,7 @@ def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: 
             saved["page"] = page
         elif spec.fallback_record and not spec.keep:
             Path(spec.fallback_record).unlink(missing_ok=True)
+    mark_unless_failed(spec.user_nodes.log_dir, code)
     return saved
 
 

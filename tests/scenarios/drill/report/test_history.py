@@ -77,3 +77,11 @@ def test_due_incident_comes_first_and_then_another_family() -> None:
     assert len(new) > 3
     assert load_incident("stale-lock-holder").spec.scenario.family not in new
     assert len({next_due_incident(CARDS, [], now_s, draw).slug for draw in range(60)}) > 20
+
+
+def test_successes_displace_only_successes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("scenarios.drill.report.history.SAVED_DRILLS_MAX", 2)
+    (tmp_path / "0-my-notes.json").touch()
+    failed = save(tmp_path, drill(20_000, well=False))
+    solved = [save(tmp_path, drill(20_001 + day)) for day in range(3)]
+    assert sorted(tmp_path.iterdir()) == [tmp_path / "0-my-notes.json", failed, *solved[1:]]

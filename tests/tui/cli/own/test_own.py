@@ -7,6 +7,7 @@ import pytest
 
 from cluster.core.types import MS, SECOND
 from tui.cli import run
+from tui.cli.exits import GOOD, VIOLATION
 from tui.cli.own import options as own_options
 
 
@@ -122,13 +123,18 @@ def test_invalid_command_line_is_a_one_line_usage_error(started, capsys, line, c
     assert not started
 
 
-def test_only_the_newest_log_directories_are_kept(tmp_path, monkeypatch):
+def test_passing_runs_displace_only_the_log_directories_of_passing_runs(tmp_path, monkeypatch):
     monkeypatch.setattr(own_options, "state_home", lambda: tmp_path)
-    for number in range(own_options.LOG_DIRS_KEPT):
-        (tmp_path / "own" / f"20000101-000000-{number:04x}").mkdir(parents=True)
+    failed = tmp_path / "own" / "19990101-000000-0000"
+    failed.mkdir(parents=True)
+    own_options.mark_unless_failed(str(failed), VIOLATION)
+    for number in range(own_options.LOG_DIRS_KEPT + 1):
+        passed = tmp_path / "own" / f"20000101-000000-{number:04x}"
+        passed.mkdir()
+        own_options.mark_unless_failed(str(passed), GOOD)
     (tmp_path / "own" / "0-notes").mkdir()
     newest = own_options.create_log_dir()
     names = os.listdir(tmp_path / "own")
-    assert len(names) == own_options.LOG_DIRS_KEPT + 1
-    assert {os.path.basename(newest), "0-notes"} <= set(names)
+    assert len(names) == own_options.LOG_DIRS_KEPT + 3
+    assert {os.path.basename(newest), failed.name, "0-notes"} <= set(names)
     assert "20000101-000000-0000" not in names

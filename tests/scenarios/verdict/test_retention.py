@@ -1,10 +1,13 @@
 """Retention removes the oldest run directories first, and keeps those in use and anything that is not a run."""
 
+import shutil
 from pathlib import Path
 
 import pytest
 
-from scenarios.records.retention import in_use, prune
+from cluster.runtime.retention import in_use
+from scenarios.verdict.retention import prune
+from tests.released.samples import unpacked
 
 BYTES = 100
 
@@ -34,6 +37,15 @@ def test_run_in_use_is_removed_only_after_release(tmp_path: Path) -> None:
     with in_use(dirs[0]), in_use(dirs[0]):
         assert prune(tmp_path, 1) == [dirs[1]]
     assert prune(tmp_path, 1) == [dirs[0]]
+
+
+def test_passing_runs_displace_only_passing_runs(tmp_path: Path) -> None:
+    samples = unpacked("runs.tar.gz", tmp_path)
+    variants = ["broken", "broken", "broken", "canonical", "canonical", "canonical"]
+    dirs = [tmp_path / f"20261125-00000{number}.000-lock-{variant}" for number, variant in enumerate(variants)]
+    for path, variant in zip(dirs, variants, strict=True):
+        shutil.copytree(samples / f"run-{variant}", path)
+    assert prune(tmp_path, 2) == [dirs[3], dirs[0]]
 
 
 def test_other_files_are_not_removed(tmp_path: Path) -> None:
