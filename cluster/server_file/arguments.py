@@ -10,6 +10,7 @@ from typing import Final
 
 from cluster.core.errors import UsageError
 from cluster.server_file.addresses import PORT_MAX, parse_address
+from cluster.text.documents import has_toml_suffix
 
 _NAMED: Final = re.compile(r"([\w-]+)=(.*)", re.ASCII | re.DOTALL)
 _HOST_AND_PORT: Final = re.compile(r"(?:.*@)?(?:[\w.-]*|\[[\w:.]+\]):[0-9]+", re.ASCII)
@@ -40,7 +41,7 @@ def is_address(argument: str) -> bool:
         return False
     if "://" in argument:
         return True
-    return not argument.lower().endswith(".toml") and bool(_NAMED.match(argument) or _HOST_AND_PORT.fullmatch(argument))
+    return not has_toml_suffix(argument) and bool(_NAMED.match(argument) or _HOST_AND_PORT.fullmatch(argument))
 
 
 def parse_arguments(arguments: Sequence[str]) -> dict[str, str]:

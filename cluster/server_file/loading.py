@@ -12,6 +12,7 @@ from cluster.server_file.config import parse_server_file
 from cluster.server_file.host import build_search_path, read_host_values, switches_user
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.placeholders import expand_constants
+from cluster.text.documents import has_toml_suffix
 from cluster.text.escaping import escape_line
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
@@ -19,7 +20,7 @@ from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
 
 def is_server_file(path: str) -> bool:
     """Return whether a command-line argument names a server file rather than a program."""
-    return path.lower().endswith(".toml") or is_address(path)
+    return has_toml_suffix(path) or is_address(path)
 
 
 def load_server_file(

@@ -60,6 +60,10 @@ class TomlSyntaxError(DocumentError):
         self.hint = hint
 
 
+def has_toml_suffix(name: str) -> bool:
+    return name.lower().endswith(".toml")
+
+
 def parse_toml(text: str) -> dict[str, Any]:
     """Parse a TOML document. Raise `DocumentError` if it is malformed or exceeds a limit."""
     last_statement_line = _scan_toml(text)

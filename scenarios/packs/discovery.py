@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 from cluster.core.errors import UsageError
+from cluster.text.documents import has_toml_suffix
 from scenarios.packs.locations import display_path
 
 SPEC_FILE = "incident.toml"
@@ -12,7 +13,7 @@ SPEC_FILE = "incident.toml"
 def looks_like_path(text: str) -> bool:
     """Return whether to treat a command-line argument as a path, given that no known incident has that name."""
     return (
-        "/" in text or text in (".", "..") or text.endswith(".toml") or (bool(text) and os.path.isdir(text))
+        "/" in text or text in (".", "..") or has_toml_suffix(text) or (bool(text) and os.path.isdir(text))
     ) and "\0" not in text
 
 

@@ -14,6 +14,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.types import NODES_MAX, SECOND
 from cluster.lab.supervisor.profiles import DEFAULT_NODES, PROFILES, check_spec
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from cluster.text.documents import has_toml_suffix
 from faultline._errors import UsageError
 lazy from cluster.check.workloads.consistency import parse_consistency
 lazy from cluster.user_systems.programs import options
@@ -100,7 +101,7 @@ class LabOptions:
             raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {self.nodes}")
         nodes = options.parse_nodes(self.nodes, "")
         words = as_names(program)
-        if words and words[0].endswith(".toml"):
+        if words and has_toml_suffix(words[0]):
             raise UsageError(f"{words[0]} is a server file, not a program: pass it as servers=")
         leader_type, leader_field = options.parse_leader(self.leader_message or "")
         return LabSpec(

@@ -20,6 +20,7 @@ from cluster.sim.sweep.totals import Failure
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.text.documents import has_toml_suffix
 from cluster.user_systems.programs.options import parse_clients, parse_nodes
 from cluster.user_systems.server_spec import count_default_clients
 from cluster.user_systems.sim.plan import SweepPlan, build_plan
@@ -118,7 +119,7 @@ def _simulate_program(argv: Sequence[str], seeds: range, options: _Options) -> S
     reject_options(options, "a program", *_BUILT_IN_OPTIONS, "params")
     if not argv:
         raise UsageError("program= is empty: pass the command that starts a node")
-    if argv[0].endswith(".toml"):
+    if has_toml_suffix(argv[0]):
         raise UsageError(f"{argv[0]} is a server file, not a program: pass it as servers=")
     if not 1 <= options.node_count <= NODES_MAX:
         raise UsageError(f"a simulated cluster must have 1 to {NODES_MAX} nodes, not {options.nodes}")

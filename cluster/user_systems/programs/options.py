@@ -9,6 +9,7 @@ from pathlib import Path
 
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, NodeId, is_node_id
+from cluster.text.documents import has_toml_suffix
 
 DEFAULT_NODES = 5
 PYTHON_NAME = re.compile(r"python[0-9.]*")
@@ -82,7 +83,7 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
     name = words[0]
     if "://" in name and not os.path.exists(name):
         raise UsageError("expected a program, not a URL; for a running server, use `own URL` or Lab(servers=URL)")
-    if name.endswith(".toml"):
+    if has_toml_suffix(name):
         raise UsageError(f"{name} is a server file, not a program; pass it without --bin")
     if "/" not in name and os.path.isfile(name) and (os.access(name, os.X_OK) or not shutil.which(name)):
         name = f"./{name}"

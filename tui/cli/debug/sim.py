@@ -31,6 +31,7 @@ from cluster.sim.scripting.script_parsing import encode_script, parse_simulated_
 from cluster.sim.setup import FAULTS, STEPS_DEFAULT, display_fault_kind
 from cluster.sim.sweep.options import build_template
 from cluster.sim.sweep.options import parse_fault_kinds as parse_fault_kinds
+from cluster.text.documents import has_toml_suffix
 from cluster.text.input_files import read_script
 from cluster.text.phrases import join_words
 from tui.cli.bug_list import break_option
@@ -121,7 +122,7 @@ class _SimCommand(ProgramCommand):
             if not has_program:
                 raise
             advice = "Use --faults." if error.option_name == "--nemesis" else own.OWN_OPTIONS_ADVICE
-            if error.option_name != "--nemesis" and (args[0] in SERVER_NAMES or args[0].endswith(".toml")):
+            if error.option_name != "--nemesis" and (args[0] in SERVER_NAMES or has_toml_suffix(args[0])):
                 raise
             raise UsageError(f"{error.format_message()} {advice}") from error
 

@@ -8,6 +8,7 @@ import time
 from typing import TYPE_CHECKING
 
 from cluster.core.errors import FaultlineError, UsageError
+from cluster.text.documents import has_toml_suffix
 from tui.cli.user_paths import drills_home
 lazy from cluster.commands.normalization import match_name
 lazy from scenarios.backends.redis.embedded import find_server_program
@@ -93,7 +94,7 @@ def find_missing_backend(spec: IncidentSpec) -> str:
 
 def is_server_system(slug: str) -> bool:
     """Return whether SLUG names a server drill or one of its files. The user's incident of that name comes first."""
-    if slug.endswith(".toml") and os.path.basename(slug) != SPEC_FILE:
+    if has_toml_suffix(slug) and os.path.basename(slug) != SPEC_FILE:
         return True
     if normalize_system(slug) not in SYSTEMS or os.path.exists(os.path.join(slug, SPEC_FILE)):
         return False

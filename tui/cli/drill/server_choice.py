@@ -10,6 +10,7 @@ lazy from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.passwords import MASK, mask_passwords
+from cluster.text.documents import has_toml_suffix
 from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
 lazy from scenarios.drill.report.history import load_all
@@ -135,7 +136,7 @@ def prepare_servers(
 
 def save_causes(source: str, seed: int, params: Sequence[str]) -> None:
     """Write the generated causes beside the application's file."""
-    if not source.endswith(".toml"):
+    if not has_toml_suffix(source):
         raise UsageError(f"--save-causes needs your own application's file; {source} has its causes already")
     _, path = find_files(source)
     if os.path.exists(path):

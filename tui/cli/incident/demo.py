@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cluster.core.errors import UsageError
+from cluster.text.documents import has_toml_suffix
 from cluster.text.durations import format_minutes
 from tui.cli.completers import THEME_OPTION, complete, list_incidents, list_talks
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, VIOLATION, print_error
@@ -67,7 +68,7 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter | None, text: st
 
 
 def _is_talk(name: str) -> bool:
-    return name.strip().lower() in SHIPPED_TALKS or (name.endswith(".toml") and Path(name).name != SPEC_FILE)
+    return name.strip().lower() in SHIPPED_TALKS or (has_toml_suffix(name) and Path(name).name != SPEC_FILE)
 
 
 @click.command("demo", cls=GroupedCommand, groups=_OPTION_GROUPS)

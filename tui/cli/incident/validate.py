@@ -9,6 +9,7 @@ lazy import tempfile
 import click
 
 from cluster.core.errors import UsageError
+from cluster.text.documents import has_toml_suffix
 from cluster.text.phrases import format_count
 from tui.cli.exits import GOOD, UNKNOWN, USAGE
 from tui.cli.incident.options import JSON_OPTION, complete_incident, print_progress, print_result
@@ -47,7 +48,7 @@ def command(path: str, cause: str, seed: int | None, wrong_repairs: bool, param:
     Exit codes: 0 valid, 2 invalid, 3 no result because the host was overloaded, 4 a program is missing, or the
     requested cause cannot run here.
     """
-    is_server_file = path.endswith(".toml") and os.path.basename(path) != SPEC_FILE
+    is_server_file = has_toml_suffix(path) and os.path.basename(path) != SPEC_FILE
     if is_server_file or os.path.isfile(f"{path.removesuffix('.toml')}.causes.toml"):
         return _prove_causes(path, cause, seed or 0, param, wrong_repairs=wrong_repairs, as_json=as_json)
     if cause or wrong_repairs or seed is not None or param:

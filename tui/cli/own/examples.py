@@ -19,6 +19,7 @@ from cluster.core.errors import UsageError
 from cluster.processes.rundir import absolute_path, require_utf8
 from cluster.runtime.manual import locate_page
 from cluster.text.columns import align_columns
+from cluster.text.documents import has_toml_suffix
 from cluster.text.output_files import write_new_file
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, print_error
@@ -103,7 +104,7 @@ def find_shipped_server(word: str, command: str = "own") -> str | None:
         if command == "sim":
             return None
         print_error(f"using the shipped file; to run the Go program in ./{word}, build it first", GOOD)
-    elif word.lower().endswith(".toml"):
+    elif has_toml_suffix(word):
         print_error(f"{word} is not in the current directory; using the shipped file", GOOD)
     elif os.path.exists(f"{name}.toml"):
         print_error(f"using the shipped file; for your own, run: faultline {command} ./{name}.toml", GOOD)

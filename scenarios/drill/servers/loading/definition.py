@@ -7,6 +7,7 @@ with the seed. It therefore repeats the cause and the menu without revealing the
 Invariant: the same files, seed, cause, family and level give the same drill.
 """
 
+import glob
 import importlib.util
 import os
 import random
@@ -30,6 +31,7 @@ from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import list_spellings
 from cluster.server_file.placeholders import list_passwords
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
+from cluster.text.documents import has_toml_suffix
 from cluster.user_systems.programs.options import user_python_path
 from cluster.user_systems.server_spec import NO_WORKLOAD, build_server_spec
 from cluster.user_systems.workloads import WORKLOADS
@@ -197,7 +199,7 @@ def load_server_drill(
     server_path = _choose_server_file(server_path, file)
     own_causes = list_own_causes(causes_path) if file.extends else ()
     runbook = read_runbook(file, causes_path)
-    is_shipped = not source.endswith(".toml")
+    is_shipped = not has_toml_suffix(source)
     family = _match_family(family, file)
     requested = _match_cause(cause, file, seed, causes_path)
     if requested and requested not in file.list_family(family):
@@ -242,15 +244,23 @@ def find_files(source: str) -> tuple[str, str]:
     name = normalize_system(source)
     if name in SYSTEMS:
         return find_shipped_files(name)
-    if not source.endswith(".toml"):
+    if not has_toml_suffix(source):
         raise UsageError(
             f"--servers: expected {', '.join(SYSTEMS)} or a .toml file{did_you_mean(name[:40], SYSTEMS)}; "
             "a drill runs only on servers that faultline starts"
         )
-    stem = os.path.expanduser(source).removesuffix(CAUSES_SUFFIX).removesuffix(".toml")
-    if source.endswith(CAUSES_SUFFIX):
-        _require_causes_file(f"{stem}{CAUSES_SUFFIX}")
-    return f"{stem}.toml", f"{stem}{CAUSES_SUFFIX}"
+    path = os.path.expanduser(source)
+    if path.lower().endswith(CAUSES_SUFFIX):
+        return _find_with_suffix(path[: -len(CAUSES_SUFFIX)], ".toml"), _require_causes_file(path)
+    return path, _find_with_suffix(path[: -len(".toml")], CAUSES_SUFFIX)
+
+
+def _find_with_suffix(stem: str, suffix: str) -> str:
+    """Return the path of the file that has this stem, and this suffix in any letter case. It need not exist."""
+    if os.path.exists(stem + suffix):
+        return stem + suffix
+    matches = (path for path in sorted(glob.glob(f"{glob.escape(stem)}.*")) if path[len(stem) :].lower() == suffix)
+    return next(matches, stem + suffix)
 
 
 def _require_causes_file(path: str) -> str:
@@ -289,7 +299,7 @@ def _build_lab(
 def uses_drivers(source: str, params: Mapping[str, str]) -> bool:
     """Return whether the drivers of the server file are the customers. Otherwise they use a server's `client`."""
     server_path, causes_path = find_files(source)
-    if not source.endswith(".toml"):
+    if not has_toml_suffix(source):
         return False
     if not os.path.exists(causes_path):
         servers = load_server_file(server_path, WORKLOADS, params)

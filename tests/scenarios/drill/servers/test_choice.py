@@ -84,3 +84,15 @@ def test_error_names_no_other_cause(cause, family, advice):
     with pytest.raises(UsageError, match=advice) as error:
         load_server_drill("redis", 1, cause, family=family)
     assert {name for name in load_server_drill("redis", 1).file.cause if name in str(error.value)} <= {cause}
+
+
+@pytest.mark.parametrize(
+    "names", [("A.TOML", "A.causes.toml"), ("A.TOML", "A.CAUSES.TOML"), ("a.toml", "a.Causes.toml")]
+)
+def test_server_file_and_causes_file_find_each_other_in_any_letter_case(tmp_path, names):
+    paths = [tmp_path / name for name in names]
+    for path in paths:
+        path.touch()
+    for path in paths:
+        found = definition.find_files(str(path))
+        assert all(map(Path.samefile, paths, found, strict=True))
