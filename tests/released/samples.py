@@ -16,7 +16,8 @@ SEVENTH = Path(__file__).with_name("0b0cc732")
 EIGHTH = Path(__file__).with_name("529c98ffb")
 NINTH = Path(__file__).with_name("03a7d3d73")
 TENTH = Path(__file__).with_name("da076ed63")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH)
+ELEVENTH = Path(__file__).with_name("7ca404ecf")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH)
 
 
 def build_direct_path():

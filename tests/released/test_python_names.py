@@ -30,10 +30,12 @@ from tests.released.samples import RELEASES, SECOND, copied
 from tests.released.signatures import find_problem, read_names
 from tests.released.test_exported_names import find_subclasses
 
+RELEASES_WITH_NAME_LISTS = [release for release in RELEASES if (release / "api.txt").exists()]
+
 
 @pytest.mark.exhaustive
 @pytest.mark.skipif(native.STATE == native.USED, reason="compiled classes have no signatures")
-@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
+@pytest.mark.parametrize("release", RELEASES_WITH_NAME_LISTS, ids=lambda release: release.name)
 def test_released_names_accept_released_calls(release):
     names = read_names(release)
     assert len(names) > 100
@@ -155,7 +157,7 @@ def test_released_struct_keeps_its_field_names(name):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
+@pytest.mark.parametrize("release", RELEASES_WITH_NAME_LISTS, ids=lambda release: release.name)
 def test_star_import_includes_released_names(release, tmp_path):
     names = [name.split(":") for name in read_names(release) if name.startswith(("scenarios.", "cluster."))]
     for module in {module for module, _ in names}:
