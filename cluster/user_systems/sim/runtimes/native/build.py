@@ -74,7 +74,7 @@ def explain_memory_limit() -> str:
 
 def _find_compiler() -> str:
     """Return the first compiler on PATH that supports C23."""
-    installed = [path for name in ("cc", "gcc", "clang") if (path := shutil.which(name))]
+    installed = _list_compilers()
     if not installed:
         raise EnvironmentFailed(f"the native runtime needs a C compiler; install {_COMPILER_REQUIREMENT}")
     # A compiler that fails for another reason is chosen too, so that its own error is reported.
@@ -82,9 +82,17 @@ def _find_compiler() -> str:
         if not _is_too_old(compiler):
             return compiler
     raise EnvironmentFailed(
-        f"the native runtime needs C23, which {installed[0]} does not support; "
-        f"put {_COMPILER_REQUIREMENT} on PATH as cc"
+        f"the native runtime needs C23, which {installed[0]} does not support; install {_COMPILER_REQUIREMENT}"
     )
+
+
+def _list_compilers() -> list[str]:
+    """Return the compilers on PATH, the default first. A distribution installs a newer one beside it, as `gcc-14`."""
+    found = []
+    for pattern in ("cc", "gcc", "clang", "gcc-[1-9][0-9]", "clang-[1-9][0-9]"):
+        for folder in os.get_exec_path():
+            found += sorted(Path(folder).absolute().glob(pattern), reverse=True)
+    return [str(path) for path in found if shutil.which(path)]
 
 
 def _is_too_old(compiler: str) -> bool:

@@ -73,7 +73,7 @@ OBSTACLES = {
     "container": (("135", str(0x40000)), "forbids turning off ASLR"),  # personality(ADDR_NO_RANDOMIZE), as in Docker
     "old kernel": (("157", "59"), "no Syscall User Dispatch"),  # prctl
     "no compiler": ((), "needs a C compiler; install GCC 14"),
-    "old compiler": ((), "/cc does not support; put GCC 14, Clang 19 or later on PATH as cc"),
+    "old compiler": ((), "/cc does not support; install GCC 14, Clang 19 or later"),
 }
 OLD_COMPILER = '#!/bin/sh\ncase "$*" in *-std=gnu23*) echo "error: unrecognized option" >&2; exit 1 ;; esac\n'
 EXPLAIN = "from cluster.user_systems.sim.runtimes.native.build import explain_unavailable; print(explain_unavailable())"
@@ -121,9 +121,10 @@ def test_sim_and_doctor_give_the_reason_and_point_to_own(tmp_path, obstacle):
     assert (finding["state"], reason in finding["detail"], "own" in finding["remedy"]) == ("note", True, True)
 
 
-def test_old_compiler_is_passed_over_and_a_broken_one_is_quoted(tmp_path, monkeypatch):
+@pytest.mark.parametrize("name", ["clang", "gcc-14", "clang-19"])
+def test_old_compiler_is_passed_over_and_a_broken_one_is_quoted(tmp_path, monkeypatch, name):
     install_compiler(tmp_path / "cc", OLD_COMPILER)
-    install_compiler(tmp_path / "clang", "#!/bin/sh\necho 'error: cannot execute cc1' >&2; exit 1\n")
+    install_compiler(tmp_path / name, "#!/bin/sh\necho 'error: cannot execute cc1' >&2; exit 1\n")
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(EnvironmentFailed, match="the C compiler failed: error: cannot execute cc1"):
         compile_runtime(tmp_path)
