@@ -20,7 +20,7 @@ import msgspec
 from cluster.core.errors import EnvironmentFailed
 from cluster.lab.workload.run_clock import has_lab_clock, now_us
 from cluster.runtime.platform.files import sync_data
-from cluster.text.output_files import replacing
+from cluster.text import output_files
 
 GENESIS_HASH = "0" * 64  # the "previous hash" of a ledger's first line
 LINE_BYTES_MAX = 256 * 1024  # large enough for a record that contains all the data of one database node
@@ -45,10 +45,9 @@ def digest(line: bytes) -> str:
 
 
 def write_atomically(path: Path, content: bytes) -> None:
-    """Write a file atomically, through a rename. Raise `EnvironmentFailed` on error."""
+    """Write a private file atomically. Raise `EnvironmentFailed` on error."""
     try:
-        with replacing(path, path.with_name(f".{path.name}")) as partial:
-            partial.write_bytes(content)
+        output_files.write_atomically(path, content)
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
 

@@ -20,7 +20,6 @@ from cluster.telemetry.specs import LabSpec
 from cluster.text.output_files import write_atomically
 from requirements import bootstrap
 from scenarios import record_writer
-from scenarios.backends.mqtt.local import _write_private_file
 from scenarios.backends.redis.embedded import configure_server
 from scenarios.packs.scaffold import create_incident
 from tui.cli.drill.output import ResultSink
@@ -36,7 +35,6 @@ WRITERS = {
     "record": lambda folder: record_writer.write_atomically(folder / "old.json", b"new content"),
     "membership": lambda folder: write_membership(folder, LabSpec(nodes=1), ("n1",)),
     "redis": lambda folder: configure_server(folder, 1, program="redis-server"),
-    "mqtt": lambda folder: _write_private_file(folder / "old.json", "new content"),
     "examples": copy_examples,
     "new": lambda folder: create_incident(folder, "mine"),
 }

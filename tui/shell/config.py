@@ -23,7 +23,7 @@ from cluster.runtime.platform.clipboard import clipboard_command
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import SETTINGS_BYTES_MAX, STATE_BYTES_MAX
-from cluster.text.output_files import replacing
+from cluster.text.output_files import write_atomically
 from tui.state import COMMAND_HISTORY_MAX
 lazy from tui.widgets.themes import THEMES, find_theme
 
@@ -288,5 +288,5 @@ def save_history(state_dir: Path | None, saved_history: Sequence[str], lines: Se
 
 
 def _write_choice(state_dir: Path, name: str, value: str | list[str]) -> None:
-    with replacing(state_dir / CHOICES_FILE_NAME) as partial:
-        partial.write_text(json.dumps({**_read_saved_choices(state_dir), name: value}), encoding="utf-8")
+    choices = {**_read_saved_choices(state_dir), name: value}
+    write_atomically(state_dir / CHOICES_FILE_NAME, json.dumps(choices).encode())

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime.platform.clipboard import clipboard_environment
 from cluster.text.escaping import escape_controls
-from cluster.text.output_files import replacing
+from cluster.text.output_files import write_atomically
 from tui.widgets.drawing.spans import count
 
 # xterm's size limit for one OSC 52 sequence, which other terminals have adopted.
@@ -88,8 +88,7 @@ class Clipboard:
             return ""
         path = self._state_dir / SAVED_COPY_NAME
         try:
-            with replacing(path) as partial:
-                partial.write_text(f"{text}\n", encoding="utf-8", errors="replace")
+            write_atomically(path, f"{text}\n".encode(errors="replace"))
         except OSError:
             return ""
         home = str(Path.home())

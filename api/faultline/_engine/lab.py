@@ -1,7 +1,6 @@
 """Implements the methods of `faultline.Lab` and `faultline.SyncLab`."""
 
 import asyncio
-import os
 import shutil
 import tempfile
 from collections.abc import Callable, Mapping, Sequence
@@ -25,10 +24,12 @@ from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.escaping import escape_controls
+from cluster.text.output_marks import LOG_HEADER
 from cluster.text.plaintext import mask_controls
 from faultline._base_lab import CommandResult, Endpoint, Fault, LabState
 from faultline._engine.client import LabClient
 from faultline._engine.events import EventTranslator
+from faultline._engine.log_files import claim_logs
 from faultline._engine.options import LabOptions, convert_options
 from faultline._engine.report import build_report
 from faultline._errors import (
@@ -94,7 +95,7 @@ class EngineLab:
             check_recording_path(self._spec.record)
         user_nodes = self._spec.user_nodes
         if user_nodes is not None and user_nodes.log_dir:
-            os.makedirs(user_nodes.log_dir, exist_ok=True)
+            claim_logs(self._spec, Path(user_nodes.log_dir))
         elif user_nodes is not None:  # not in the run directory, which is deleted even if the startup fails
             self._temporary_logs = tempfile.mkdtemp(prefix="faultline-logs-")
             self._spec = replace(self._spec, user_nodes=replace(user_nodes, log_dir=self._temporary_logs))
@@ -107,7 +108,9 @@ class EngineLab:
         log_dir = Path(self._spec.user_nodes.log_dir)
         lines = []
         for log in sorted(log_dir.glob("*.log")):
-            if str(log) in failure and (tail := read_log_tail(log)):
+            if str(log) not in failure:
+                continue
+            if tail := [line for line in read_log_tail(log) if line != LOG_HEADER.decode().rstrip()]:
                 lines += [f"last lines of {log.name}:", *(f"  {mask_controls(line)}" for line in tail)]
         return "\n".join(("", *lines, f"logs: {log_dir}"))
 

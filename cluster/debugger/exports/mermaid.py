@@ -26,6 +26,7 @@ from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
 _OMITTED_PER_NOTE_MIN: Final = 20  # the fewest omitted messages that get a note, so that notes stay rare
+_MARK: Final = "    %% Exported by faultline"  # a later export replaces only a file that has it
 _LABEL_LINE_LENGTH: Final = 32
 _NODE_NAMES_MAX: Final = 9  # a note about more nodes than this gives their count instead of their names
 
@@ -33,7 +34,7 @@ _NODE_NAMES_MAX: Final = 9  # a note about more nodes than this gives their coun
 def export_mermaid(trace: RunTrace, first_step: int, last_step: int) -> Export:
     nodes = [escape_identifier(node) for node in _participants(trace, first_step, last_step)]
     all_nodes = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
-    head = ["sequenceDiagram", *(f"    participant {node}" for node in nodes)]
+    head = ["sequenceDiagram", _MARK, *(f"    participant {node}" for node in nodes)]
     lines = head
     length = sum(len(line) + 1 for line in head)
     for step, text in _diagram_lines(trace, all_nodes, first_step, last_step):

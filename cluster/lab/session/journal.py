@@ -13,6 +13,7 @@ import fcntl
 import os
 import stat
 from collections.abc import Callable
+from contextlib import suppress
 from typing import BinaryIO
 
 import msgspec
@@ -24,6 +25,7 @@ from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_json import to_json_record
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.text.output_files import PRIVATE_MODE
 
 JOURNAL_BYTES_MAX = 1024 * 1024 * 1024
 HISTORY_BYTES_MAX = 512 * 1024 * 1024
@@ -169,7 +171,7 @@ def check_recording_path(path: str) -> None:
 def _open_locked_file(path: str) -> BinaryIO:
     """Open and lock a file. Raise `UsageError` if it is in use or not empty, `EnvironmentFailed` on an OS error."""
     try:
-        descriptor = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC, 0o666)
+        descriptor = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC, PRIVATE_MODE)
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
     try:
@@ -177,6 +179,9 @@ def _open_locked_file(path: str) -> BinaryIO:
     except UsageError:
         os.close(descriptor)
         raise
+    if stat.S_ISREG(os.fstat(descriptor).st_mode):
+        with suppress(OSError):  # the empty file may belong to another user
+            os.fchmod(descriptor, PRIVATE_MODE)
     return os.fdopen(descriptor, "wb")
 
 

@@ -58,3 +58,24 @@ def try_add_reader(loop: AbstractEventLoop, fd: int, callback: Callable[[], None
 def is_kernel_path(path: str) -> bool:
     """Return whether an absolute path names a device or the kernel's state, and not a stored file."""
     return path.startswith(("/dev/", "/proc/", "/sys/"))
+
+
+def open_unnamed_file(directory: os.PathLike[str], mode: int) -> int | None:
+    """Open a file that vanishes with this process unless `link_unnamed_file` names it. Return None if unsupported."""
+    if not IS_LINUX:
+        return None
+    try:
+        return os.open(directory, os.O_TMPFILE | os.O_WRONLY, mode)
+    except OSError:  # some file systems lack it; any other cause recurs when the caller creates a named file
+        return None
+
+
+def link_unnamed_file(fd: int, path: os.PathLike[str]) -> bool:
+    """Name a file of `open_unnamed_file`. Raise `FileExistsError` if the name is taken; return False if unsupported."""
+    try:
+        os.link(f"/proc/self/fd/{fd}", path, follow_symlinks=True)
+    except FileExistsError:
+        raise
+    except OSError:  # /proc is not mounted, for example
+        return False
+    return True

@@ -5,9 +5,9 @@
 
 from pathlib import Path
 
+from cluster.sim.repros.failure_files import FailureFiles
 from cluster.sim.repros.repro import build_repro, encode_repro
 from cluster.sim.sweep.totals import SweepTotals
-from cluster.text.output_files import write_atomically
 
 
 def write_repros(totals: SweepTotals, folder: Path) -> tuple[dict[int, str], str]:
@@ -16,12 +16,12 @@ def write_repros(totals: SweepTotals, folder: Path) -> tuple[dict[int, str], str
     Each repro takes another run. An interrupt sets `totals.interrupted`, so that the failures are still reported.
     """
     repros: dict[int, str] = {}
+    files = FailureFiles()
     for failure in totals.failures:
         seed = failure.outcome.setup.seed
         path = folder / "-".join(("repro", *failure.outcome.setup.injected_bugs, f"{seed}.json"))
         try:
-            folder.mkdir(parents=True, exist_ok=True)
-            write_atomically(path, encode_repro(build_repro(failure.minimized)))
+            path = files.save(path, encode_repro(build_repro(failure.minimized)))
         except KeyboardInterrupt:
             totals.interrupted = True
             break

@@ -20,7 +20,7 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.environment import exec_server
-from cluster.text.output_files import replacing
+from cluster.text.output_files import write_atomically
 from scenarios.backends.group import Group, GroupSpec, Launch, Trace
 from scenarios.backends.mqtt.embedded import (
     CHECK_FUNCTION,
@@ -84,7 +84,7 @@ def _write_configuration(folder: Path, server: Server) -> Path:
     folder.mkdir(mode=0o700)
     passwords = folder / "passwords"
     config = folder / "mosquitto.conf"
-    _write_private_file(passwords, f"{USER}:{_hash_password(server.password)}\n")
+    write_atomically(passwords, f"{USER}:{_hash_password(server.password)}\n".encode())
     lines = (
         f"listener {server.port} 127.0.0.1",
         "allow_anonymous false",
@@ -93,7 +93,7 @@ def _write_configuration(folder: Path, server: Server) -> Path:
         f"persistence_location {folder}/",
         "log_dest stderr",
     )
-    _write_private_file(config, "\n".join((*_user_config_lines(), *lines)) + "\n")
+    write_atomically(config, "\n".join((*_user_config_lines(), *lines, "")).encode())
     return config
 
 
@@ -110,12 +110,6 @@ def _hash_password(password: str) -> str:
     salt = secrets.token_bytes(12)
     key = hashlib.pbkdf2_hmac("sha512", password.encode(), salt, _PBKDF2_ITERATIONS)
     return f"$7${_PBKDF2_ITERATIONS}${base64.b64encode(salt).decode()}${base64.b64encode(key).decode()}"
-
-
-def _write_private_file(path: Path, text: str) -> None:
-    with replacing(path) as unfinished:
-        unfinished.touch(mode=0o600)
-        unfinished.write_text(text, encoding="utf-8")
 
 
 def serve(payload: bytes) -> None:

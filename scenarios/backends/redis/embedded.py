@@ -18,7 +18,7 @@ lazy from redis.asyncio import Redis
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes.environment import exec_server
 from cluster.processes.valkey import find_embedded_valkey
-from cluster.text.output_files import replacing
+from cluster.text.output_files import write_atomically
 from scenarios.backends.address import REDIS
 from scenarios.backends.group import Group, GroupSpec, Launch, Trace
 
@@ -122,9 +122,7 @@ def configure_server(folder: Path, port: int, password: str = "", program: str =
         "repl-diskless-sync-delay 0",
         "repl-ping-replica-period 1",
     )
-    with replacing(config) as unfinished:
-        unfinished.touch(mode=0o600)
-        unfinished.write_text("\n".join(lines) + "\n", encoding="utf-8")
+    write_atomically(config, "\n".join([*lines, ""]).encode())
     return Server((program, str(config)), f"redis://:{password}@127.0.0.1:{port}/0", port, password)
 
 

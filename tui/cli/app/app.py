@@ -110,7 +110,7 @@ class _AppCommand(click.Command):
     "--page",
     type=click.Path(dir_okay=False),
     default="",
-    help="Write the table's HTML page to this file.  [default: app-NAME.html]",
+    help="Write the table's HTML page to this file.  [default: app-NAME.html, or app-NAME.only.html with --only]",
 )
 @click.option("--details", is_flag=True, help="Print every row, and the story of every failing cell.")
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
@@ -139,7 +139,7 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     engine = create_engine(options["engine"], jobs)
     with _open_runner(path, params, options["seed"], is_real_time=is_real_time) as runner:
         commands = Commands(ctx.meta["arguments"], path, options["param"], kind_of(runner.file).list_secrets())
-        files = TableFiles(runner, commands, Path(options["out"]), options["page"])
+        files = TableFiles(runner, commands, Path(options["out"]), options["page"], is_partial=bool(options["only"]))
         files.check_paths()
         progress = TableProgress(jobs)
         sweep = TableSweep(runner, table_options, engine, files.save_failure, progress.update)

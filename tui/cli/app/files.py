@@ -1,12 +1,15 @@
 """`TableFiles`: writes the repros, the pages and a failed baseline's log. No error here ends the table."""
 
 import re
+from contextlib import suppress
 from pathlib import Path
 
 from cluster.core.errors import UsageError
 from cluster.failure_story.diagnosis import Diagnosis
+from cluster.sim.repros.failure_files import FailureFiles
 from cluster.telemetry.display.check_names import display_check
-from cluster.text.output_files import require_writable, write_atomically
+from cluster.text.output_files import check_output, require_writable, save_output
+from cluster.text.output_marks import LOG_HEADER, OutputKind
 from cluster.user_systems.app_cells.runs import Run, Runner
 from cluster.user_systems.app_cells.table import Failure, Table
 from tui.browser.run_page.page import Page
@@ -20,32 +23,43 @@ _STEM_CHARS_MAX = 40
 
 
 class TableFiles:
-    """`page` replaces the usual path of the table's page, unless it is ""."""
+    """`page` replaces the usual path of the table's page, unless it is "". `is_partial` is true with `--only`."""
 
-    def __init__(self, runner: Runner, commands: Commands, out: Path, page: str) -> None:
+    def __init__(self, runner: Runner, commands: Commands, out: Path, page: str, *, is_partial: bool) -> None:
         self._runner = runner
         self._commands = commands
         self._out = out
         self._stem = _name_application(runner.file.path)
-        self._page = Path(page) if page else out / f"app-{self._stem}.html"
-        self._names: dict[Failure, str] = {}
+        self._named_page = page
+        suffix = ".only.html" if is_partial else ".html"  # a repeated cell must not replace the whole table
+        self._page = Path(page) if page else out / f"app-{self._stem}{suffix}"
+        self._repros = FailureFiles()
         self._errors: list[str] = []
 
     def check_paths(self) -> None:
         """Raise `UsageError` if a file cannot be written. After the table, that would lose its work."""
-        if self._page.exists() and self._page.samefile(self._runner.file.path):
-            raise UsageError(f"--page: {self._page} is the server file; name a new file, such as table.html")
-        for option, path in (("--out", self._out / f"repro-{self._stem}.json"), ("--page", self._page)):
-            try:
-                path.parent.mkdir(parents=True, exist_ok=True)
-                require_writable(str(path))
-            except OSError as error:
-                raise UsageError(f"{option}: cannot write in {path.parent}: {error.strerror}") from error
+        try:
+            self._out.mkdir(parents=True, exist_ok=True)
+            require_writable(str(self._out / f"repro-{self._stem}.json"))
+        except OSError as error:
+            raise UsageError(f"--out: cannot write in {self._out}: {error.strerror}") from error
+        if self._named_page:
+            with suppress(OSError):  # the check reports it
+                self._page.parent.mkdir(parents=True, exist_ok=True)
+            check_output("--page", self._named_page, OutputKind.PAGE)
 
     def save_failure(self, failure: Failure, run: Run, diagnosis: Diagnosis) -> None:
         suffix, content = self._runner.encode_failure(run, diagnosis)
-        repro = self._out / f"{self._name_failure(failure)}{suffix}"
-        failure.repro = self._write(repro, content)
+        name = _to_file_name(f"repro {self._stem} {display_check(failure.check)}")
+        repro = self._out / f"{name}{suffix}"
+        try:
+            repro = self._repros.save(repro, content, failure.repro)
+        except OSError as error:
+            self._errors.append(f"cannot save {repro}: {error.strerror}")
+            failure.repro = ""
+            failure.page = ""
+            return
+        failure.repro = str(repro)
         command = self._commands.format_again(failure.example)
         if run.outcome:
             command = (
@@ -56,18 +70,11 @@ class TableFiles:
         page = Page(Timeline(run.items), run.verdict, details, sources, self._commands.secrets, diagnosis)
         failure.page = self._write(repro.with_suffix(".html"), page.render().encode())
 
-    def _name_failure(self, failure: Failure) -> str:
-        if failure not in self._names:
-            name = _to_file_name(f"repro {self._stem} {display_check(failure.check)}")
-            is_taken = name in self._names.values()
-            self._names[failure] = f"{name}-{failure.letter}" if is_taken else name
-        return self._names[failure]
-
     def save_exit_log(self, table: Table) -> None:
         if log := table.exit_log:
             path = self._out / f"app-{self._stem}-{_to_file_name(log.program.name)}.log"
             text = "".join(f"{line}\n" for line in log.lines)
-            table.exit_log_path = self._write(path, text.encode(errors="replace"))
+            table.exit_log_path = self._write(path, LOG_HEADER + text.encode(errors="replace"))
 
     def save_table(self, table: Table) -> str:
         """Return the page's path, or "" if it was not written."""
@@ -80,11 +87,10 @@ class TableFiles:
     def _write(self, path: Path, content: bytes) -> str:
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
-            write_atomically(path, content)
+            return str(save_output(path, content))
         except OSError as error:
             self._errors.append(f"cannot save {path}: {error.strerror}")
             return ""
-        return str(path)
 
 
 def _name_application(path: str) -> str:

@@ -55,7 +55,7 @@ lazy from cluster.sim.scripting.script_parsing import encode_script, parse_simul
 lazy from cluster.sim.sweep.options import build_template
 lazy from cluster.telemetry.event_types.traffic import KIND_USER_NODES
 lazy from cluster.telemetry.events import LabOpened
-lazy from cluster.text.output_files import write_atomically
+lazy from cluster.text.output_files import write_output
 lazy from cluster.user_systems.logs.debugging import LogDebugger, LogRun
 lazy from cluster.user_systems.logs.files import open_input
 lazy from cluster.user_systems.sim.debugger.program import ProgramDebugger
@@ -261,13 +261,13 @@ def command(
     if live:
         _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "bugs", "tuning"))
         if is_interactive:
-            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write_output_file, for_us, share)
+            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), write_output, for_us, share)
         return run_live_commands(
             _build_lab_spec(target, nodes, bugs, tuning),
             for_us,
             _require_commands(commands),
             PROMPT_HELP,
-            _write_output_file,
+            write_output,
             as_json=as_json,
         )
     if not target:
@@ -284,7 +284,7 @@ def command(
     extra_fields: dict[str, object] = {}
     if what_if or at_fault:
         _reject_options(ctx, "cannot be used with --what-if", ("what_if", "at_fault"))
-        debugger = Debugger(_reenact(target, at_fault or 0), _write_output_file)
+        debugger = Debugger(_reenact(target, at_fault or 0), write_output)
     elif _is_recording(target):
         _reject_options(ctx, "cannot be used with a recording")
         debugger, recording_warnings = _open_recording(Recording(target), target)
@@ -303,11 +303,11 @@ def command(
         )
         setup, lines = _add_script(msgspec.structs.replace(template, seed=int(target), clients=clients), script)
         check_setup(setup)
-        debugger = Debugger(fit_step_limit(setup, lines), _write_output_file)
+        debugger = Debugger(fit_step_limit(setup, lines), write_output)
         source = f"seed {target}"
     elif not program and (log := _open_log(target, test)):
         _reject_options(ctx, "cannot be used with a log", ("test",))
-        debugger = LogDebugger(log, _write_output_file)
+        debugger = LogDebugger(log, write_output)
         notices = _mention_other_failures(log)
         extra_fields["liveness"] = log.test.document_stall()
         debugger.step = 0 if log.violation else log.step_at_host_time(log.build_story().lines[-1].at_us)
@@ -391,10 +391,6 @@ def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[
     return spec
 
 
-def _write_output_file(name: str, data: bytes) -> None:
-    write_atomically(Path(name), data)
-
-
 def _add_script(setup: Setup, path: str) -> tuple[Setup, list[ScriptLine]]:
     """Return the setup with the script at `path`, if there is one, and the script's lines."""
     if not path:
@@ -429,9 +425,9 @@ def _open_recording(
             warnings.append(RunWarning(INCOMPLETE_FILE, f"{path}: {run.gap_warning}"))
             print_warnings(warnings[-1:])
         if isinstance(run, ObservedRun):
-            return RequestDebugger(run, _write_output_file), warnings
+            return RequestDebugger(run, write_output), warnings
         run.add_step_views(recording.events(0, recording.event_count))
-        return ReadOnlyDebugger(run, _write_output_file), warnings
+        return ReadOnlyDebugger(run, write_output), warnings
     finally:
         recording.close()
 
@@ -497,7 +493,7 @@ def _open_repro(
     elif outcome is None:
         raise UsageError(warning)
     else:
-        debugger = Debugger(repro.setup, _write_output_file)
+        debugger = Debugger(repro.setup, write_output)
         has_violation = outcome.violation is not None
     if has_violation:
         debugger.go_to_violation()
@@ -514,7 +510,7 @@ def _open_program_repro(
     if argv:
         program = ctx.with_resource(_open_named_program(ctx, repro, argv))
         check_servers(repro, program)
-        debugger = ProgramDebugger(program, repro, _write_output_file)
+        debugger = ProgramDebugger(program, repro, write_output)
         check_replay(repro, program, debugger.run.outcome)
         if difference := explain_difference(repro, program, debugger.run.outcome):
             warning = f"{path}: this run differs from the stored one, because {difference}"

@@ -11,7 +11,7 @@ from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
-from cluster.text.output_files import write_atomically
+from cluster.text.output_files import save_output
 from cluster.user_systems.sim.driver import record_into
 from cluster.user_systems.sim.repros.repro import Program
 from cluster.user_systems.sim.run.outcome import ProgramOutcome
@@ -19,7 +19,7 @@ from cluster.user_systems.sim.search.report import ProgramReport
 from cluster.user_systems.sim.setup import ProgramSetup, parse_lines
 from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.options import remove_options
-from tui.cli.own.pages import format_command, read_server_file, warn_on_error
+from tui.cli.own.pages import format_command, read_server_file, save_log, warn_on_error
 lazy from tui.browser.run_page.page import Page
 lazy from tui.browser.run_page.timeline import Timeline
 
@@ -35,26 +35,25 @@ def save_failure_pages(ctx: click.Context, program: Program, report: ProgramRepo
             repro = Path(group.repro)
             path = Path(ctx.params["page"]) if ctx.params["page"] and not report.page else repro.with_suffix(".html")
             page = _build_page(ctx, program, group.recorded, *group.saved, repro.name)
-            write_atomically(path, page.render().encode())
+            path = save_output(path, page.render().encode())
             group.page = str(path)
             report.page = report.page or str(path)
             if any(len(line.text) > STDERR_CHARS_MAX for line in page.run.logs):
                 text = "".join(f"{line.end:.6f} {line.source} {line.text}\n" for line in page.run.logs)
                 data = mask_credentials(text, page.secrets).encode(errors="replace")
-                write_atomically(repro.with_suffix(".log"), data[-_LOG_BYTES_MAX:])
+                save_log(repro.with_suffix(".log"), data[-_LOG_BYTES_MAX:])
 
 
 def save_rerun_page(
     ctx: click.Context, program: Program, setup: ProgramSetup, path: str, diagnosis: Diagnosis | None = None
 ) -> str:
-    """Run a setup again and write its page. Return `path`, or "" after an error."""
-    is_saved = False
+    """Run a setup again and write its page. Return the page's path, or "" after an error."""
     with warn_on_error("the page"):
         recorded: list[Event | HistoryLine] = []
         outcome = run_with_progress(program.launcher, setup, record_into(recorded), "rerunning for the page")
-        write_atomically(Path(path), _build_page(ctx, program, recorded, outcome, diagnosis).render().encode())
-        is_saved = True
-    return path if is_saved else ""
+        page = _build_page(ctx, program, recorded, outcome, diagnosis)
+        return str(save_output(Path(path), page.render().encode()))
+    return ""
 
 
 def _build_page(

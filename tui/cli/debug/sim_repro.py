@@ -13,6 +13,7 @@ import msgspec
 from cluster.commands import display_command
 from cluster.reports.base_report import Report
 from cluster.sim.debugging.safeguards import find_expected_violations
+from cluster.sim.repros.failure_files import FailureFiles
 from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
 from cluster.sim.repros.repro_search import search_for_violation
 from cluster.sim.repros.shrink import ShrinkInterrupted, shrink
@@ -21,7 +22,6 @@ from cluster.sim.setup import display_fault_kind
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.escaping import quote_path
-from cluster.text.output_files import write_atomically
 from cluster.text.plaintext import mask_controls
 from tui.cli.debug.repro_files import describe_divergence, has_usable_recording, load_repro
 from tui.cli.exits import ENVIRONMENT, GOOD, print_error
@@ -145,10 +145,8 @@ def _search_and_save(repro: Repro, seeds: range, file: Path) -> tuple[_SearchRes
         smallest = shrink(result.violating_run)
     except ShrinkInterrupted as interrupt:
         smallest, abort_code = interrupt.best, ExitCode.INTERRUPTED
-    saved = str(file)
     try:
-        file.parent.mkdir(parents=True, exist_ok=True)
-        write_atomically(file, encode_repro(build_repro(smallest)))
+        saved = str(FailureFiles().save(file, encode_repro(build_repro(smallest))))
     except OSError as error:
         print_error(f"{file}: {error.strerror}", ENVIRONMENT)  # the violation is still reported
         saved = ""

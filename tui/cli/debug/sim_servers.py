@@ -2,8 +2,8 @@
 
 import os
 from contextlib import ExitStack
-from functools import partial
 from pathlib import Path
+from typing import BinaryIO
 
 import click
 
@@ -24,6 +24,7 @@ from tui.cli.debug.sim_single_run import run_with_progress
 from tui.cli.own.examples import find_shipped_server
 from tui.cli.own.lab_spec import MESSAGE_NODE_OPTIONS, parse_param
 from tui.cli.own.options import SERVER_OPTIONS
+from tui.cli.own.pages import save_log
 from tui.option_types import reject_options
 
 _ADVICE_BY_OPTION = {
@@ -72,14 +73,13 @@ def run_with_logs(
 
     file = apply_params(launcher, setup).servers
     assert file is not None
-    opener = partial(os.open, mode=0o600)
+    logs: dict[str, BinaryIO] = {}
     try:
         os.makedirs(log_dir, exist_ok=True)
         with ExitStack() as stack:
-            logs = {
-                each.node: stack.enter_context(open(Path(log_dir, f"{each.name}.log"), "wb", 0, opener=opener))
-                for each in (*file.servers, *file.setups)
-            }
+            for each in (*file.servers, *file.setups):
+                path = save_log(Path(log_dir, f"{each.name}.log"), b"")
+                logs[each.node] = stack.enter_context(path.open("ab", 0))  # an interrupted run keeps its lines
             launcher = launcher._replace(log_setup_step=write_line)
             return run_with_progress(launcher, setup, write, f"saving the logs of seed {setup.seed}")
     except OSError as error:

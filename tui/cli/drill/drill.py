@@ -109,7 +109,7 @@ _PACE_HELP = (
     "intervals.  [default: responsive; fixed with --script, --batches, or a causes file that does not set `pace`]"
 )
 _OUT_HELP = (
-    "Also write the result to FILE as JSON, for `faultline drills FILE`. If FILE exists, its content is kept in a "
+    "Also write the result to FILE as JSON, for `faultline drills FILE`. An earlier result in FILE is kept in a "
     "numbered backup file."
 )
 _SHARE_HELP = "Run a team drill in web browsers. Prints links for the responders, an instructor and observers."

@@ -1,12 +1,11 @@
 """Writes the result of `faultline drill` to the `--out` file, and keeps standard output clean for `--json`.
 
 Invariants:
-- An unwritable `--out` file is rejected before the drill starts.
-- Writing a result never destroys data: an existing file is first copied to a numbered name, such as `ann.1.json`.
+- A foreign or unwritable `--out` file is rejected before the drill starts.
+- Writing a result never destroys data: an earlier result is first copied to a numbered name, such as `ann.1.json`.
 """
 
 import os
-import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,7 +17,8 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.text.escaping import escape_controls
-from cluster.text.output_files import replacing, require_writable, write_atomically
+from cluster.text.output_files import check_output, is_replaceable, require_writable, save_new_output, save_output
+from cluster.text.output_marks import OutputKind
 lazy from tui.cli.drill.report import build_drill_json
 
 if TYPE_CHECKING:
@@ -62,32 +62,31 @@ class ResultSink:
         document = msgspec.json.format(msgspec.json.encode(build_drill_json(drill)), indent=1).decode()
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
-            if path.is_file() and path.stat().st_size:
+            if path.is_file() and path.stat().st_size and is_replaceable(path, OutputKind.DRILL_RESULT):
                 self.notices.append(f"the previous content of {self._file} is now in {_back_up_file(path).name}")
-            write_atomically(path, f"{escape_controls(document)}\n".encode(errors="backslashreplace"))
+            saved = save_output(path, f"{escape_controls(document)}\n".encode(errors="backslashreplace"))
         except OSError as error:
             self.errors.append(
                 f"cannot write {self._file}: {error.strerror}; export your drills with `faultline drills --json`"
             )
         else:
-            self.notices.append(f"result written to {self._file}")
+            self.notices.append(f"result written to {self._file if saved == path else saved}")
 
 
 def _check_writable(file: str) -> None:
-    """Raise `OSError` or `UsageError` unless `write_atomically` can write the file, once its directory exists."""
+    """Raise `OSError` or `UsageError` unless the file can take a result, once its directory exists."""
     missing = [parent for parent in Path(file).parents if not os.path.lexists(parent)]
     require_writable(str(missing[-1]) if missing and not file.endswith(os.sep) else file)
     if os.path.isfile(file) and os.path.samestat(os.stat(file), os.fstat(_STDOUT_DESCRIPTOR)):
         raise UsageError(f"--out: {file} is also standard output; use --json to print the result")
+    if not missing:
+        check_output("--out", file, OutputKind.DRILL_RESULT)
 
 
 def _back_up_file(path: Path) -> Path:
     """Copy a file to the first free name such as `ann.1.json`, and return that path."""
     names = (path.with_name(f"{path.stem}.{number}{path.suffix}") for number in count(1))
-    backup = next(name for name in names if not os.path.lexists(name))
-    with replacing(backup) as partial:
-        shutil.copy2(path, partial)
-    return backup
+    return save_new_output(names, path.read_bytes())
 
 
 def is_background_job() -> bool:

@@ -3,6 +3,7 @@
 import os
 import shlex
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING
 lazy import asyncio
 
@@ -11,6 +12,7 @@ lazy from msgspec.structs import replace
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.server_file.passwords import MASK, mask_passwords
 from cluster.text.documents import has_toml_suffix
+from cluster.text.output_files import write_new_file
 from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
 lazy from scenarios.drill.report.history import load_all
@@ -144,8 +146,7 @@ def save_causes(source: str, seed: int, params: Sequence[str]) -> None:
     drill = prepare_servers(source, params, lambda setup: load_server_drill(source, seed, setup=setup), tries=False)
     text = write_causes(source, seed, drill.setup)
     try:
-        with open(path, "x", encoding="utf-8") as file:
-            file.write(text)
+        write_new_file(Path(path), text.encode())
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from None
     print(f"Saved {len(drill.file.cause)} causes in {path}. From now on, the drill uses that file.")

@@ -14,7 +14,9 @@ import click
 import msgspec
 from msgspec.structs import replace
 
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.text.output_files import SHARED_MODE, check_output, write_output
+from cluster.text.output_marks import OutputKind
 from tui.cli.incident.options import (
     SLUG_ARGUMENT,
     SLUG_HELP,
@@ -34,7 +36,6 @@ lazy from scenarios.drill import effects as e
 lazy from scenarios.drill.effects import SHIPPED_FILE, save
 lazy from scenarios.drill.engine.batch_result import SERVED_MIN
 lazy from scenarios.drill.engine.releases import are_compatible
-lazy from scenarios.record_writer import write_atomically
 lazy from scenarios.records.outcome import variant_name
 lazy from scenarios.run.external_servers import why_unusable
 lazy from scenarios.run.runner import RunOptions, choose_seed
@@ -66,6 +67,8 @@ def command(
     seed. For some incidents, it also runs every combination of values for two related settings.
     """
     incident = load_incident(slug)
+    if save and incident.pack is not None and os.access(incident.pack, os.W_OK):
+        check_output("--save", str(incident.pack / SHIPPED_FILE), OutputKind.EFFECTS)
     runs_path = ensure_runs_dir(runs)
     spec = incident.spec
     seed = choose_seed(seed)
@@ -103,7 +106,7 @@ def command(
         file = None
         try:
             file = _save_effects(effects, incident.pack)
-        except (EnvironmentFailed, OSError) as error:  # the results took minutes to measure, so print them first
+        except (EnvironmentFailed, UsageError, OSError) as error:  # the results took minutes, so print them first
             write_error = str(error)
         saved = _format_minimal_fix(effects, file)
     print_result(
@@ -168,7 +171,8 @@ def _save_effects(effects: Effects, pack: Path | None) -> Path | None:
     otherwise in the user's state directory.
     """
     if pack is not None and os.access(pack, os.W_OK):
-        write_atomically(pack / SHIPPED_FILE, msgspec.json.format(msgspec.json.encode(effects), indent=1) + b"\n")
+        content = msgspec.json.format(msgspec.json.encode(effects), indent=1) + b"\n"
+        write_output(pack / SHIPPED_FILE, content, SHARED_MODE)
         return pack / SHIPPED_FILE
     home = effects_home()
     return save(home, effects) if home is not None else None

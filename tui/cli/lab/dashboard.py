@@ -10,7 +10,6 @@ import importlib
 import os
 import sys
 from collections.abc import Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
@@ -36,7 +35,7 @@ from tui.modes.lab.state import LabState
 from tui.modes.registry import load_modes
 from tui.state import UiState
 lazy from cluster.reports.user_node_report import derive_user_node_verdict
-lazy from cluster.text.output_files import write_atomically
+lazy from cluster.text.output_files import write_output
 lazy from tui.app import DashboardOptions
 lazy from tui.cli.lab.summary import format_exit_summary
 lazy from tui.cli.own.final_checks import format_verdict, needs_final_checks, run_final_checks
@@ -185,7 +184,7 @@ async def _show_user_supplied_lab(
     modes: Sequence[Mode[Any]],
 ) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
-    timeline = UserNodeTimelineMode(save_export=lambda name, data: write_atomically(Path(name), data))
+    timeline = UserNodeTimelineMode(save_export=write_output)
     app = build_app(session, initial_view, ui, theme, DashboardOptions([timeline, *modes]))
     store = app.store
     export_lab_metrics(lambda: store.view)

@@ -18,6 +18,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
 from cluster.runtime.retention import list_results, remove_oldest
 from cluster.text.input_files import read_text
+from cluster.text.output_files import check_output
+from cluster.text.output_marks import OutputKind
 from cluster.user_systems.nemesis import check_kinds, resolve_kinds
 from cluster.user_systems.programs.options import PYTHON_NAME, parse_nodes
 from cluster.user_systems.targets import MESSAGE_NODES
@@ -56,9 +58,9 @@ invariant_option = click.option(
 )
 
 
-def _check_page_name(_ctx: click.Context, _param: click.Parameter, path: str) -> str:
-    if path and not path.lower().endswith((".html", ".htm")):  # `--page node.py` must not overwrite the program
-        raise click.BadParameter(f"expected a name that ends in .html, got {path!r}")
+def _check_page(ctx: click.Context, _param: click.Parameter, path: str) -> str:
+    if path and not ctx.resilient_parsing:
+        check_output("--page", path, OutputKind.PAGE)
     return path
 
 
@@ -66,7 +68,7 @@ page_option = click.option(
     "--page",
     type=click.Path(dir_okay=False),
     default="",
-    callback=_check_page_name,
+    callback=_check_page,
     help="Write the run's HTML page to this file, even if it passes.  [default: beside a failure's recording]",
 )
 

@@ -3,7 +3,6 @@
 import os
 import re
 import shlex
-import shutil
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -25,7 +24,9 @@ from cluster.server_file.tokens import find_tokens, name_strings
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
-from cluster.text.output_files import write_atomically
+from cluster.text.escaping import quote_path
+from cluster.text.output_files import save_output
+from cluster.text.output_marks import LOG_HEADER
 from cluster.user_systems.targets import kind_of
 from tui.cli.debug.sweep_progress import interrupt_on_termination
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
@@ -113,19 +114,33 @@ def save_run(spec: LabSpec, steps: Steps, code: int, reason: str = "", results: 
     logs = list(Path(spec.user_nodes.log_dir).glob("*.log*")) if spec.user_nodes.log_dir else []
     with warn_on_error("the logs"):
         if spec.user_nodes.servers and os.path.isfile(spec.record) and _index_long_lines(logs):
-            shutil.copytree(spec.user_nodes.log_dir, f"{spec.record}.logs", dirs_exist_ok=True)
+            _copy_logs(logs, Path(f"{spec.record}.logs"))
     with warn_on_error("the page"):
         if page or code not in (GOOD, INTERRUPTED):
             if not os.path.isfile(recording):
                 raise FileNotFoundError("the run has no recording file")
             saved["recording"] = recording
             page = page or f"{recording}.html"
-            write_atomically(Path(page), _build_page(spec, steps, code, reason, results, logs).encode())
-            saved["page"] = page
+            content = _build_page(spec, steps, code, reason, results, logs).encode()
+            saved["page"] = str(save_output(Path(page), content))
         elif spec.fallback_record and not spec.keep:
             Path(spec.fallback_record).unlink(missing_ok=True)
     mark_unless_failed(spec.user_nodes.log_dir, code)
     return saved
+
+
+def save_log(path: Path, text: bytes) -> Path:
+    """Save a log whose name no report has, and return its path. Print the path if the usual one is taken."""
+    saved = save_output(path, LOG_HEADER + text)
+    if saved != path:
+        print_error(f"{quote_path(str(path))} is not faultline's log; writing {quote_path(str(saved))} instead", GOOD)
+    return saved
+
+
+def _copy_logs(logs: Sequence[Path], directory: Path) -> None:
+    directory.mkdir(mode=0o700, exist_ok=True)
+    for log in logs:
+        save_log(directory / log.name, log.read_bytes())
 
 
 def load_story(spec: LabSpec) -> FailureStory | None:

@@ -16,8 +16,11 @@ from cluster.commands.script import parse_script_lines
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.processes.cleaner import temporary_directory
+from cluster.runtime.extras import ROOT
 from cluster.telemetry.specs import LabSpec
 from cluster.telemetry.view import EMPTY, ClusterView
+from cluster.text.output_files import check_output
+from cluster.text.output_marks import OutputKind
 from tui.cli.exits import GOOD
 from tui.modes.incidents.state import VARIANTS, IncidentState
 from tui.modes.incidents.view import IncidentView
@@ -76,6 +79,7 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
         require_package(package)
     shots = [shot for shot in SHOTS if not chosen or shot.name in chosen]
     Path(out).mkdir(parents=True, exist_ok=True)
+    _check_files(Path(out), chosen or SCREENSHOT_NAMES)
     with contextlib.ExitStack() as stack:
         folder = Path(recordings or stack.enter_context(temporary_directory()))
         folder.mkdir(parents=True, exist_ok=True)
@@ -92,6 +96,15 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
     if not chosen or ANIMATION.name in chosen:
         _record_animation(Path(out))
     return GOOD
+
+
+def _check_files(out_dir: Path, names: tuple[str, ...]) -> None:
+    if out_dir.resolve() == ROOT / "screenshots":  # the manual's own, which are under version control
+        return
+    for name in names:
+        suffixes = (".gif",) if name == ANIMATION.name else (".svg", ".png")
+        for suffix in suffixes:
+            check_output("--out", str(out_dir / f"{name}{suffix}"), OutputKind.SCREENSHOT)
 
 
 def _print_progress(text: str) -> None:

@@ -23,7 +23,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError, innermost_error
 from cluster.text.durations import format_minutes
-from cluster.text.output_files import write_new_file
+from cluster.text.output_files import list_numbered_paths, save_new_output
 from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.action_records import last_diagnosis
 from scenarios.drill.engine.alerting import list_alerts
@@ -469,13 +469,13 @@ class DrillRun:
 def save_post_mortem(drill: SavedDrill, spec: IncidentSpec) -> str:
     """Write the post-mortem to the current directory and return the file name.
 
-    Raise `OSError` if the write fails or the file exists. An existing file is kept, as the user may have edited it.
+    Raise `OSError` if the write fails. An existing file is kept, as the user may have edited it.
     """
     stamp = time.strftime("%Y%m%d-%H%M", time.localtime(drill.at_s))
     slug = re.sub(r"[^\w.-]", "-", spec.slug)  # an edited result can contain any text, such as a path
     name = f"postmortem-{slug}-{stamp}.md"
-    write_new_file(Path(name), render_postmortem(drill, spec).encode())
-    return name
+    content = render_postmortem(drill, spec).encode()
+    return str(save_new_output(list_numbered_paths(Path(name)), content))
 
 
 def build_batch_view(result: BatchResult) -> BatchView:

@@ -17,7 +17,7 @@ from cluster.debugger.picture.focus import Focus
 from cluster.debugger.picture.frames import Film
 from cluster.debugger.picture.observed import ObservedFocus
 from cluster.debugger.traces.trace import RunTrace
-from cluster.text.output_files import write_new_file
+from cluster.text.output_files import list_numbered_paths, save_new_output
 from tui.browser.slides import FRAMES_PER_S, Picture, Slide, build_page
 from tui.modes.picture.legend import LEGEND
 from tui.modes.picture.panes.picture import Staging, render_frame
@@ -42,10 +42,10 @@ async def save_clip(film: Film) -> str:
     name = time.strftime("clip-%Y%m%d-%H%M%S.html")
     page = await asyncio.to_thread(_build_clip_page, _build_slide(film))
     try:
-        write_new_file(Path(name), page.encode())
+        saved = save_new_output(list_numbered_paths(Path(name)), page.encode())
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {name} to the current directory: {error.strerror}") from None
-    return name
+    return str(saved)
 
 
 def export_html(debugger: ReadOnlyDebugger[Any], trace: RunTrace, first_step: int, last_step: int) -> Export:

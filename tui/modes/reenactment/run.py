@@ -3,12 +3,11 @@
 import asyncio
 import gc
 import sys
-from pathlib import Path
 from weakref import WeakSet
 
 from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
-from cluster.text.output_files import write_atomically
+from cluster.text.output_files import write_output
 from tui.modes import debugger as debugger_package
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.target import Destination
@@ -25,7 +24,7 @@ class ReenactedRun(DebugRun):
     rest_ratio = 1.0
 
     def __init__(self, setup: Setup) -> None:
-        debugger = Debugger(setup, lambda name, data: write_atomically(Path(name), data))
+        debugger = Debugger(setup, write_output)
         add_drawn_formats(debugger)
         super().__init__(debugger, "re-enactment")
         self._tasks: WeakSet[asyncio.Task[object]] = WeakSet()

@@ -3,13 +3,15 @@
 Frames are sampled between bursts of output, so that none shows a partly drawn screen.
 """
 
+import io
 import math
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.text.output_files import replacing
+from cluster.text.output_files import SHARED_MODE, write_atomically
+from cluster.text.output_marks import IMAGE_COMMENT
 from tui.tools.screenshots.cells import BACKGROUND, FOREGROUND, Cell, CellScreen
 from tui.tools.screenshots.svg import reduce_colours, require_package
 from tui.tools.screenshots.terminal_recording import BURST_GAP_S, TerminalRecording
@@ -67,17 +69,19 @@ def write_gif(recording: TerminalRecording, path: Path) -> None:
         raise EnvironmentFailed("cannot write the GIF: the recording has no frames")
     palette = _build_palette([image for image, _ in rendered])
     drawn = [image.quantize(palette=palette, dither=0) for image, _ in rendered]
-    with replacing(path) as partial:
-        drawn[0].save(
-            partial,
-            format="GIF",
-            save_all=True,
-            append_images=drawn[1:],
-            duration=[held for _, held in rendered],
-            loop=0,
-            optimize=True,
-            disposal=1,
-        )
+    output = io.BytesIO()
+    drawn[0].save(
+        output,
+        format="GIF",
+        comment=IMAGE_COMMENT,
+        save_all=True,
+        append_images=drawn[1:],
+        duration=[held for _, held in rendered],
+        loop=0,
+        optimize=True,
+        disposal=1,
+    )
+    write_atomically(path, output.getvalue(), SHARED_MODE)
 
 
 def _build_palette(images: list[Any]) -> Any:

@@ -21,7 +21,8 @@ from rich.terminal_theme import TerminalTheme
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime import extras
 from cluster.text.escaping import escape_line
-from cluster.text.output_files import write_atomically
+from cluster.text.output_files import SHARED_MODE, write_atomically
+from cluster.text.output_marks import IMAGE_COMMENT
 
 FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000
@@ -115,11 +116,11 @@ def add_labels(svg: str, text: str, labels: Sequence[str]) -> str:
 def write_svg_and_png(svg: str, columns: int, path: Path) -> None:
     """Write `path`.svg and `path`.png for a screen that is `columns` cells wide."""
     cairosvg = require_package("cairosvg")
-    write_atomically(path.with_suffix(".svg"), svg.encode())
+    write_atomically(path.with_suffix(".svg"), svg.encode(), SHARED_MODE)
     # Cairo rounds each glyph advance to whole pixels. With a fractional cell width, long text runs would end early.
     scale = max(CELL_WIDTH_MIN, PNG_WIDTH // (columns + 2)) / (20 * _CELL_ASPECT)
     png = cairosvg.svg2png(bytestring=svg.encode(), scale=scale)
-    write_atomically(path.with_suffix(".png"), _convert_to_palette(png))
+    write_atomically(path.with_suffix(".png"), _convert_to_palette(png), SHARED_MODE)
 
 
 def reduce_colours(image: Any, count: int) -> Any:
@@ -138,5 +139,7 @@ def _convert_to_palette(png: bytes) -> bytes:
     reduced.putpalette([*palette, 0, 0, 0])
     reduced.paste(transparent_index, mask=image.getchannel("A").point(lambda alpha: 255 if alpha < 128 else 0))
     output = io.BytesIO()
-    reduced.save(output, format="PNG", optimize=True, transparency=transparent_index)
+    text = require_package("PIL.PngImagePlugin").PngInfo()
+    text.add_text("Comment", IMAGE_COMMENT)
+    reduced.save(output, format="PNG", optimize=True, pnginfo=text, transparency=transparent_index)
     return output.getvalue()

@@ -14,11 +14,11 @@ from msgspec.structs import replace
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
 from cluster.failure_story.diagnosis import HANG, VACUOUS, Diagnosis
+from cluster.sim.repros.failure_files import FailureFiles
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
-from cluster.text.output_files import write_atomically
 from cluster.text.phrases import format_count
 from cluster.user_systems.checking.checkers import NO_CRASHES
 from cluster.user_systems.sim.driver import record_into, run_program
@@ -70,6 +70,7 @@ class SweepRepros:
         self._effort = effort
         self._jobs = jobs
         self._stops = StopTest(program.launcher)
+        self._files = FailureFiles()
 
     def save_early(self, groups: Sequence[FailureGroup]) -> None:
         """Report and save the new groups of one seed."""
@@ -138,8 +139,7 @@ class SweepRepros:
         if self._totals.interrupted or self._totals.divergence:  # a group's file may not have its smallest run
             return
         for group in self._totals.merge_groups():
-            with suppress(OSError):  # it is then only a second repro of the same bug
-                Path(group.repro).unlink()
+            self._files.discard(group.repro)
 
     def _save_interrupted(self, group: FailureGroup) -> None:
         """Save the smallest run so far. After a second interrupt, keep the file as it is."""
@@ -285,26 +285,22 @@ class SweepRepros:
             setup=group.smallest.setup,
         )
         content = self._program.encode_repro(repro, group.smallest, recorded)
-        path = Path(group.repro) if group.repro else self._choose_path(group)
+        group.default_path = group.default_path or self._name_repro(group)  # `group.first` can change
         try:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            write_atomically(path, content)
+            path = self._files.save(group.default_path, content, group.repro)
         except OSError as error:
-            group.write_error = f"{path}: {error.strerror}"
+            group.write_error = f"{group.repro or group.default_path}: {error.strerror}"
         else:
             group.repro = str(path)
             group.saved = (group.smallest, diagnosis)
             group.recorded = recorded
             group.write_error = ""
 
-    def _choose_path(self, group: FailureGroup) -> Path:
+    def _name_repro(self, group: FailureGroup) -> Path:
         check, code = group.kind
         stem = Path(self._program.launcher.runtime.program).stem[:40]
         name = f"repro {stem} {code or check} {group.first.setup.seed} {self._file_suffix}"
-        path = self._out / ("-".join(re.findall(r"\w+", name, re.ASCII)) + ".json")
-        while any(str(path) == other.repro for other in self._totals.groups.values()):
-            path = path.with_stem(f"{path.stem}-2")  # two kinds can differ only in the characters that a name omits
-        return path
+        return self._out / ("-".join(re.findall(r"\w+", name, re.ASCII)) + ".json")
 
 
 def _revert_to_saved(group: FailureGroup) -> None:

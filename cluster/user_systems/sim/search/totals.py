@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 
 import msgspec
 
@@ -61,6 +62,7 @@ class FailureGroup(msgspec.Struct):
     is_budget_spent: bool = False  # by shrinking
     is_out_of_time: bool = False  # whether that budget was the time that `--explore` allows
     diagnosis: Diagnosis | None = None
+    default_path: Path | None = None  # `repro` is this path, or a numbered variant
     repro: str = ""
     saved: tuple[ProgramOutcome, Diagnosis | None] | None = None
     recorded: Sequence[Event | HistoryLine] = ()  # of the saved run

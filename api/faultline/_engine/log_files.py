@@ -1,0 +1,41 @@
+"""Marks the logs in a lab's `log_dir` as faultline's, before its processes append to them."""
+
+from pathlib import Path
+
+from cluster.telemetry.specs import LabSpec
+from cluster.text.output_files import check_output, write_output
+from cluster.text.output_marks import LOG_HEADER, OutputKind
+from cluster.user_systems.live.launcher import ROUTER
+from cluster.user_systems.protocol.control import action_process_name, adapter_process_name
+
+
+def claim_logs(spec: LabSpec, directory: Path) -> None:
+    """Start each log that is missing. Raise `UsageError` if a foreign file has a log's name."""
+    directory.mkdir(parents=True, exist_ok=True)
+    logs = [directory / f"{name}.log" for name in _list_process_names(spec)]
+    for log in logs:
+        rotated = log.with_suffix(".log.1")
+        # A rotation moves the mark to NAME.log.1, and replaces that file.
+        check_output("log_dir", str(rotated if _has_content(rotated) else log), OutputKind.LOG)
+    for log in logs:
+        if not _has_content(log):
+            write_output(log, LOG_HEADER)
+
+
+def _has_content(path: Path) -> bool:
+    return path.is_file() and path.stat().st_size > 0
+
+
+def _list_process_names(spec: LabSpec) -> list[str]:
+    assert spec.user_nodes is not None
+    file = spec.user_nodes.servers
+    if file is None:
+        return [ROUTER, *spec.node_names]
+    names = [ROUTER]
+    for server in (*file.servers, *file.setups):
+        names.append(server.name)
+        if server.actions:
+            names.append(action_process_name(server.name))
+        if server.client and server.client.command:
+            names.append(adapter_process_name(server.name))
+    return names

@@ -1,0 +1,66 @@
+"""The kinds of output file, and the *mark* of each: the first bytes that show that faultline wrote a file.
+
+A file without the mark of its kind is *foreign*. A mark is anchored at the start, so a document that quotes one is
+foreign too. A suffix or the word "faultline" proves nothing.
+"""
+
+import re
+from enum import Enum
+from typing import Final
+
+from cluster.text.input_files import RECORDING_MAGIC
+
+LOG_HEADER: Final = b"# Log written by faultline\n"
+IMAGE_COMMENT: Final = "Screenshot written by faultline"
+HEAD_BYTES: Final = 4096  # a GIF's comment follows its palette, and an older page's style follows its title
+
+_HTML_HEAD = rb'<!doctype html>\n<html lang="en">\n\s*(?:<head>\s*)?<meta charset="utf-8">\n\s*'
+
+
+class OutputKind(Enum):
+    """The value is the name in messages."""
+
+    PAGE = "page"
+    REPRO = "repro"
+    RECORDING = "recording"
+    LOG = "log"
+    DIAGRAM = "diagram"
+    DRILL_RESULT = "drill result"
+    EFFECTS = "effects file"
+    SCREENSHOT = "screenshot"
+
+
+_MARKS: Final = {
+    OutputKind.PAGE: (
+        _HTML_HEAD + rb'<meta name="generator" content="faultline">',
+        # The pages of 0.11.0 have no generator, so their style sheets identify them.
+        _HTML_HEAD + rb"(?:<meta .*\n){2}<title>.*\n<style>\nbody \{ max-width: 1100px; .* color: #1f2328; \}",
+        _HTML_HEAD + rb"(?:<meta .*\n\s*){2}<title>.*\n\s*<style>/\* screen\.js sets the two colours",
+    ),
+    OutputKind.REPRO: (rb'\{\s*"format":\s*"faultline repro \d+"',),
+    OutputKind.RECORDING: (re.escape(RECORDING_MAGIC),),
+    OutputKind.LOG: (re.escape(LOG_HEADER),),
+    OutputKind.DIAGRAM: (
+        rb'<svg xmlns="[^"]+" width="\d+" height="\d+" viewBox="[\d ]+" font-family="monospace" font-size="14">\n'
+        rb'<rect width="100%" height="100%" fill="#\w{6}"/>\n<g>',
+        rb"sequenceDiagram\n    %% Exported by faultline\n",
+        rb'\{"traceEvents": \[\{"ph": "M", "name": "process_name", "pid": \d+, "args": \{"name": "faultline"\}\}',
+        # ShiViz's usual header, and then an event with a step and a time, unless there are no events.
+        re.escape(rb"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})") + rb'\n\n(?:\d+ \d+\.\d{6} .*\n\S+ \{"|\Z)',
+    ),
+    OutputKind.DRILL_RESULT: (rb'\{\s*"format":\s*\d+,\s*"at_s":\s*[\d.]+,\s*"blind":',),
+    OutputKind.EFFECTS: (rb'\{\s*"format":\s*\d+,\s*"slug":\s*"[^"]*",\s*"seed":\s*\d+,\s*"untouched":',),
+    OutputKind.SCREENSHOT: (
+        rb'<svg class="rich-terminal" .*\n\s*<style>\s*\.fl-matrix ',
+        rb"(?s)(?:\x89PNG|GIF89a).*" + IMAGE_COMMENT.encode(),
+    ),
+}
+
+
+def identify_output(content: bytes) -> OutputKind | None:
+    """Return the kind of a file from its first `HEAD_BYTES`, or None if it has no mark."""
+    head = content[:HEAD_BYTES]
+    for kind, marks in _MARKS.items():
+        if any(re.match(mark, head) for mark in marks):
+            return kind
+    return None
