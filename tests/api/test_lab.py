@@ -358,6 +358,14 @@ def test_ready_timeout_limits_the_startup(tmp_path):
         faultline.SyncLab(program=["sleep", "500"], nodes=1, ready_timeout=2, log_dir=tmp_path).__enter__()
 
 
+@pytest.mark.parametrize("name", ["n0.log", "n0.log.1"])
+async def test_foreign_file_in_log_dir_is_not_changed(tmp_path, name):
+    (tmp_path / name).write_text("mine")
+    with pytest.raises(faultline.UsageError, match=f"{name} is not faultline's log"):
+        await faultline.Lab(program=["true"], nodes=1, log_dir=tmp_path).__aenter__()
+    assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {name: "mine"}
+
+
 async def test_existing_recording_is_not_overwritten(tmp_path):
     (tmp_path / "run.flt").write_text("mine")
     lab = faultline.Lab(record=tmp_path / "run.flt")

@@ -6,7 +6,8 @@ from cluster.telemetry.specs import LabSpec
 from cluster.text.output_files import check_output, write_output
 from cluster.text.output_marks import LOG_HEADER, OutputKind
 from cluster.user_systems.live.launcher import ROUTER
-from cluster.user_systems.protocol.control import action_process_name, adapter_process_name
+from cluster.user_systems.programs.target import action_process_name
+from cluster.user_systems.protocol.control import adapter_process_name
 
 
 def claim_logs(spec: LabSpec, directory: Path) -> None:

@@ -14,6 +14,7 @@ import psutil
 import pytest
 
 from cluster.runtime.platform.system import is_x86_64_linux
+from cluster.sim.repros.failure_files import FailureFiles
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.user_systems.sim.messages import loops
 from cluster.user_systems.sim.runtimes import pipes, process
@@ -387,13 +388,14 @@ def test_failure_is_saved_at_once_and_reported_in_full_after_a_signal(sim, tmp_p
 @pytest.mark.parametrize("successes", [0, 1])
 def test_report_says_which_repro_could_not_be_written(sim, monkeypatch, successes):
     writes = itertools.count()
+    save = FailureFiles.save
 
-    def write_until_full(path, data):
+    def save_until_full(*arguments):
         if next(writes) >= successes:
             raise OSError(errno.ENOSPC, "No space left on device")
-        path.write_bytes(data)
+        return save(*arguments)
 
-    monkeypatch.setattr("cluster.user_systems.sim.search.sweep_repros.write_atomically", write_until_full)
+    monkeypatch.setattr(FailureFiles, "save", save_until_full)
     monkeypatch.setattr(shrink, "RUNS_MAX", 3)
     code, out, err = sim(*NODE, "no retry", *SMALL, "--seeds", "0..0", "--details")
     assert (code, err.count("faultline: saved "), "No space left" in err) == (1, successes, True)

@@ -1,0 +1,51 @@
+"""A command never replaces or deletes the repro of another failure."""
+
+import json
+
+import pytest
+
+from cluster.sim.repros.failure_files import FailureFiles
+
+
+def encode(faults, check="acked", command="node.py", note=""):
+    document = {"program": {"command": command}, "finding": {"check": check}, "setup": {"faults": faults}, "note": note}
+    return json.dumps({"format": "faultline repro 9", **document}).encode()
+
+
+def read_files(folder):
+    return {path.name: path.read_bytes() for path in folder.iterdir()}
+
+
+def sweep(folder, first, shrunk):
+    files = FailureFiles()
+    draft = files.save(folder / "a.json", first)
+    return files.save(folder / "a.json", shrunk, str(draft)).name
+
+
+@pytest.mark.parametrize("other", [encode([2]), encode([1], check="lost"), encode([1], command="other.py")])
+def test_each_failure_has_one_file(tmp_path, other):
+    newer = encode([1], note="another recording")
+    names = [sweep(tmp_path, encode([1, 2]), shrunk) for shrunk in (encode([1]), other, newer, other)]
+    assert names == ["a.json", "a.2.json", "a.json", "a.2.json"]
+    assert read_files(tmp_path) == {"a.json": newer, "a.2.json": other}
+
+
+def test_repro_of_an_earlier_command_is_neither_shrunk_nor_merged_away(tmp_path):
+    FailureFiles().save(tmp_path / "a.json", encode([1, 2]))
+    assert sweep(tmp_path, encode([1, 2]), encode([1])) == "a.2.json"
+    files = FailureFiles()
+    files.discard(str(files.save(tmp_path / "a.json", encode([1]))))
+    files.discard(str(files.save(tmp_path / "a.json", encode([3]))))
+    assert read_files(tmp_path) == {"a.json": encode([1, 2]), "a.2.json": encode([1])}
+
+
+def test_merging_keeps_a_file_that_two_failures_share(tmp_path):
+    files = FailureFiles()
+    files.save(tmp_path / "a.json", encode([1]))
+    files.discard(str(files.save(tmp_path / "a.json", encode([1]))))
+    assert read_files(tmp_path) == {"a.json": encode([1])}
+
+
+def test_repro_avoids_the_name_of_a_foreign_page(tmp_path):
+    (tmp_path / "a.html").write_text("mine")
+    assert sweep(tmp_path, encode([1, 2]), encode([1])) == "a.2.json"
