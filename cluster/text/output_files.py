@@ -128,7 +128,10 @@ def require_writable(file: str) -> None:
         raise OSError(errno.EACCES, os.strerror(errno.EACCES))
     if _is_stream(path):
         return
-    with tempfile.TemporaryFile(dir=path.resolve().parent):
+    partial = _name_partial(path.resolve())
+    with suppress(FileNotFoundError):
+        partial.stat()  # fails if the name is too long
+    with tempfile.TemporaryFile(dir=partial.parent):
         pass
 
 
@@ -168,6 +171,10 @@ def _link_whole_file(path: Path, data: bytes, mode: int) -> bool:
         return link_unnamed_file(descriptor, path)
 
 
+def _name_partial(path: Path) -> Path:
+    return path.with_name(f".{path.name}.{os.getpid()}")
+
+
 def _create_partial(partial: Path, data: bytes, mode: int) -> None:
     partial.unlink(missing_ok=True)  # left by a killed process that had the same ID
     if _link_whole_file(partial, data, mode):
@@ -182,7 +189,7 @@ def replacing(path: Path, partial: Path | None = None) -> Iterator[Path]:
 
     A file's only writer can pass a fixed `partial` path, so that killed processes do not accumulate temporary files.
     """
-    partial = partial or path.with_name(f".{path.name}.{os.getpid()}")
+    partial = partial or _name_partial(path)
     try:
         with _naming_errors(path):
             yield partial

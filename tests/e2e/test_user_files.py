@@ -16,10 +16,12 @@ import click
 import pytest
 
 from cluster.debugger.debug_commands import EXPORT_FORMATS
+from cluster.text.output_marks import LOG_HEADER
 from scenarios.records.retention import KEPT_MAX
 from tests.e2e.cli_process import ROOT
 from tests.programs import needs
 from tui.cli import COMMAND_MODULES, run
+from tui.cli.own.pages import _copy_logs
 
 pytestmark = pytest.mark.exhaustive
 
@@ -181,7 +183,7 @@ def test_named_foreign_file_is_refused(option, capsys, monkeypatch):
         monkeypatch.setenv("FAULTLINE_PACKS", str(Path("packs").absolute()))
     if option == "recover --to":
         with tarfile.open(RELEASED / "39103c26" / "data-wal2.tar.gz") as archive:
-            archive.extractall("unpacked")
+            archive.extractall("unpacked", filter="data")
         next(Path("unpacked").rglob("n1")).parent.rename("data")
     assert_refused(*NAMED_FILES[option], capsys)
 
@@ -218,6 +220,17 @@ def assert_default_names_move_on(command: str, capsys) -> None:
 @pytest.mark.parametrize(("option", "command"), DEFAULT_NAMES)
 def test_taken_default_name_moves_on(option, command, capsys):
     assert_default_names_move_on(command, capsys)
+    assert not Path("out/app-shop.html").exists()  # `--only` leaves that name to the whole table
+
+
+def test_copy_of_the_logs_beside_a_recording_keeps_a_foreign_file(capsys):
+    log = Path("db.log")
+    log.write_text("started\n")
+    foreign = plant("run.flt.logs/db.log")
+    for _ in range(2):
+        _copy_logs([log], foreign.parent)
+    assert read_files(foreign.parent) == {foreign: FOREIGN, foreign.with_name("db.2.log"): LOG_HEADER + b"started\n"}
+    assert "writing run.flt.logs/db.2.log" in capsys.readouterr().err
 
 
 def test_examples_keep_a_foreign_file():

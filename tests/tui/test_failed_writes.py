@@ -1,6 +1,7 @@
 """A write that fails halfway is reported with the file's name, and leaves every file as it was."""
 
 import errno
+import json
 import os
 import resource
 from contextlib import contextmanager
@@ -52,8 +53,7 @@ def failing_writes():
 
 
 @contextmanager
-def unchanged_by_failing_writes(folder, old_file="old.json"):
-    content = '{"theme": "old"}'
+def unchanged_by_failing_writes(folder, old_file="old.json", content='{"theme": "old"}'):
     (folder / old_file).write_text(content)
     with failing_writes():
         yield
@@ -74,12 +74,14 @@ def test_postmortem_can_be_written_after_a_failed_attempt(tmp_path, monkeypatch)
     with unchanged_by_failing_writes(tmp_path), pytest.raises(OSError, match="postmortem-mine"):
         DrillRun.write_post_mortem(drill)
     assert (tmp_path / DrillRun.write_post_mortem(drill)).read_text() == "# Postmortem"
+    assert DrillRun.write_post_mortem(drill).endswith(".2.md")  # the first may have been edited
 
 
 def test_drill_result_leaves_no_partial_backup(tmp_path, monkeypatch):
-    monkeypatch.setattr("tui.cli.drill.output.build_drill_json", lambda _: {"score": 100})
+    result = {"format": 1, "at_s": 0.0, "blind": False}
+    monkeypatch.setattr("tui.cli.drill.output.build_drill_json", lambda _: result)
     sink = ResultSink(str(tmp_path / "old.json"))
-    with unchanged_by_failing_writes(tmp_path):
+    with unchanged_by_failing_writes(tmp_path, content=json.dumps(result)):
         sink.add(mock.Mock())
     assert sink.notices == []
     assert REASON in sink.errors[0]

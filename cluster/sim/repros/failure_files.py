@@ -1,9 +1,9 @@
 """`FailureFiles`: gives each failure a file of its own, across commands.
 
-Two repros show the *same failure* if their program, failed check and setup are equal. For example, a sweep saves a
-failure as `a.json`, and then replaces that *draft* with the shrunk run. The same sweep again finds `a.json` taken by
-another setup, and saves its draft as `a.2.json`. Its shrunk run is the failure in `a.json`, so it goes there, and the
-draft is deleted.
+Two repros show the *same failure* if their program, failed check and setup are equal, apart from measured times. For
+example, a sweep saves a failure as `a.json`, and then replaces that *draft* with the shrunk run. The same sweep again
+finds `a.json` taken by another setup, and saves its draft as `a.2.json`. Its shrunk run is the failure in `a.json`, so
+it goes there, and the draft is deleted.
 
 Invariant: a command deletes only its own drafts, and replaces only those or a repro of the same failure.
 """
@@ -92,15 +92,24 @@ def _find_same_failure(default: Path, content: bytes) -> Path | None:
     names = sorted(filter(numbered.fullmatch, os.listdir(default.parent)))
     if not names or identify_output(content) is not OutputKind.REPRO:
         return None
-    failure = msgspec.json.decode(content, type=_Failure)
+    failure = _identify_failure(content)
     for path in map(default.with_name, names):
         if _has_room_for_page(path) and _read_failure(path) == failure:
             return path
     return None
 
 
+def _identify_failure(content: bytes) -> _Failure:
+    failure = msgspec.json.decode(content, type=_Failure)
+    # `app` measures these in its run without faults, so any edit of the application changes them slightly.
+    failure.setup.pop("duration_us", None)
+    if isinstance(options := failure.setup.get("options"), dict):
+        options.pop("baseline", None)
+    return failure
+
+
 def _read_failure(path: Path) -> _Failure | None:
     with suppress(OSError, msgspec.DecodeError):
         if path.is_file() and path.stat().st_size <= REPRO_BYTES_MAX and is_replaceable(path, OutputKind.REPRO):
-            return msgspec.json.decode(path.read_bytes(), type=_Failure)
+            return _identify_failure(path.read_bytes())
     return None

@@ -7,8 +7,9 @@ import pytest
 from cluster.sim.repros.failure_files import FailureFiles
 
 
-def encode(faults, check="acked", command="node.py", note=""):
-    document = {"program": {"command": command}, "finding": {"check": check}, "setup": {"faults": faults}, "note": note}
+def encode(faults, check="acked", command="node.py", time_us=0):
+    setup = {"faults": faults, "duration_us": time_us, "options": {"baseline": {"trial_us": time_us}}}
+    document = {"program": {"command": command}, "finding": {"check": check}, "setup": setup}
     return json.dumps({"format": "faultline repro 9", **document}).encode()
 
 
@@ -24,7 +25,7 @@ def sweep(folder, first, shrunk):
 
 @pytest.mark.parametrize("other", [encode([2]), encode([1], check="lost"), encode([1], command="other.py")])
 def test_each_failure_has_one_file(tmp_path, other):
-    newer = encode([1], note="another recording")
+    newer = encode([1], time_us=1)
     names = [sweep(tmp_path, encode([1, 2]), shrunk) for shrunk in (encode([1]), other, newer, other)]
     assert names == ["a.json", "a.2.json", "a.json", "a.2.json"]
     assert read_files(tmp_path) == {"a.json": newer, "a.2.json": other}

@@ -10,6 +10,7 @@ from playwright.async_api import expect
 
 from tests.released.samples import FIFTH, unpacked
 from tests.tui.web.browser import TIMEOUT_MS, in_browser_loop, wait_for_text
+from tui.browser.run_page.page import render_document
 from tui.browser.slides import Slide, build_page
 from tui.cli import run
 from tui.shell.painting.theming import load_styles
@@ -278,10 +279,11 @@ def test_simulated_talk_gives_the_same_page_every_time(talk):
 @pytest.mark.parametrize("header", ["", "simulated = true\n"])
 def test_failed_step_exports_nothing(talk, header, capsys):
     talk.write_text(header + talk.read_text().replace("{votes} >= 2", "{votes} >= 3"))
-    Path("talk.html").write_text("previous")
+    previous = render_document("previous", ())
+    Path("talk.html").write_text(previous)
     assert export("talk.html") == 1
     assert "nothing was exported: step 2" in capsys.readouterr().err
-    assert Path("talk.html").read_text() == "previous"
+    assert Path("talk.html").read_text() == previous
 
 
 @pytest.mark.parametrize(

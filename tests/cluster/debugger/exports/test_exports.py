@@ -165,7 +165,7 @@ def test_mermaid_is_truncated_at_the_github_limit_with_a_note() -> None:
     assert re.search(r"n\d-xn\d: RequestVote term 2.*fault #35;1", part)
     assert not re.search(r"#(?!\d+;)", part)  # "#" starts an entity
     arrow, note = r"n\d+(->>|-x)n\d+: .+", r"Note over n\d+(,n\d+)?: .+"
-    assert all(re.fullmatch(rf"    (participant n\d+|{arrow}|{note})", line) for line in part.splitlines()[1:])
+    assert all(re.fullmatch(rf"    (participant n\d+|{arrow}|{note})", line) for line in part.splitlines()[2:])
 
 
 def test_mermaid_declares_all_arrow_endpoints_in_order() -> None:

@@ -169,8 +169,9 @@ def test_oldest_runs_are_removed_above_the_size_limit(tmp_path, monkeypatch):
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("is_writable", [True, False])
-def test_page_option_leaves_a_passing_verdict_unchanged(tmp_path, capsys, is_writable):
+def test_page_option_leaves_a_passing_verdict_unchanged(tmp_path, capsys, monkeypatch, is_writable):
     path = tmp_path / ("run.html" if is_writable else "missing/run.html")
+    monkeypatch.setattr("tui.cli.own.options.check_output", lambda *_: None)  # the directory vanishes during the run
     arguments = [
         "-w",
         "echo",
