@@ -66,15 +66,13 @@ class FailureFiles:
         return path
 
     def discard(self, file: str) -> None:
-        """Delete a repro and its page, if this command has created the repro for one failure alone."""
+        """Delete a repro, if this command has created it for one failure alone."""
         path = Path(file)
         if path not in self._drafts:
             return
         self._drafts.remove(path)
         with suppress(OSError):  # it is then only a second repro of the same bug
             path.unlink()
-            if _has_room_for_page(path):
-                path.with_suffix(".html").unlink()
 
 
 def _is_intact(draft: Path, content: bytes) -> bool:

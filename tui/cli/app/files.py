@@ -1,5 +1,6 @@
 """`TableFiles`: writes the repros, the pages and a failed baseline's log. No error here ends the table."""
 
+import os
 import re
 from contextlib import suppress
 from pathlib import Path
@@ -59,6 +60,9 @@ class TableFiles:
             failure.repro = ""
             failure.page = ""
             return
+        if failure.page and not os.path.exists(failure.repro):  # an earlier command's repro has taken its place
+            with suppress(OSError):
+                Path(failure.page).unlink()
         failure.repro = str(repro)
         command = self._commands.format_again(failure.example)
         if run.outcome:

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
+from cluster.text.output_marks import OutputKind, identify_output
 from tests.tui.golden.scenes import RECORDING
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, USAGE
@@ -25,6 +26,7 @@ def test_screenshot_reuses_an_existing_recording(tmp_path: Path) -> None:
     arguments = ["screenshots", "--only", "raft", "--recordings", recordings(tmp_path, "cut"), "--out", str(out)]
     assert run(arguments) == GOOD
     assert sorted(path.name for path in out.iterdir()) == ["raft.png", "raft.svg"]
+    assert {identify_output(path.read_bytes()) for path in out.iterdir()} == {OutputKind.SCREENSHOT}
     assert "RAFT LOGS" in (out / "raft.svg").read_text(encoding="utf-8").replace("&#160;", " ")
 
 

@@ -7,6 +7,7 @@ from PIL import Image
 
 from cluster.commands.script import parse_script
 from cluster.core.errors import EnvironmentFailed
+from cluster.text.output_marks import OutputKind, identify_output
 from tui.modes.registry import load_modes
 from tui.state import UiState
 from tui.tools.screenshots import animation
@@ -66,6 +67,7 @@ def test_named_ansi_colour_is_drawn_like_its_palette_entry(index: int) -> None:
 def test_gif_contains_all_frames(tmp_path: Path) -> None:
     chunks = [(number / 2, HOME + b"frame %d" % number) for number in range(6)]
     animation.write_gif(recording(*chunks), tmp_path / "a.gif")
+    assert identify_output((tmp_path / "a.gif").read_bytes()) is OutputKind.SCREENSHOT
     with Image.open(tmp_path / "a.gif") as frames:
         assert getattr(frames, "n_frames", 1) == 6
 
