@@ -32,7 +32,7 @@ FOREIGN = b'<!doctype html>\n<title>My faultline notes</title>\n<meta name="gene
 USAGE = 2
 NODE = "wrong.py -w echo -n 1"
 APP = "app shop.toml --jobs 1 --for 1s --only 'response lost'"
-DEBUG = "debug 4 --calm --steps 50"
+DEBUG = "debug 4 --calm --steps 300"
 
 # The command, and the file that it must refuse to replace.
 NAMED_FILES = {
@@ -52,7 +52,7 @@ NAMED_FILES = {
     "recover --to": ("recover data/n1 --to mine", "mine/n1/notes.txt"),
     "live --data": ("live --headless --for 1s -n 1 --data mine", "mine/n1/notes.txt"),
 }
-DEBUGGER_VERBS = ["save mine", *(f"export {name} mine from 1 to 3" for name in EXPORT_FORMATS)]
+DEBUGGER_VERBS = ["save mine", *(f"export {name} mine from 363 to 365" for name in EXPORT_FORMATS)]
 # Commands that choose the names of their files in the directory `out`.
 DEFAULT_NAMES = [
     pytest.param("sim --out", "sim -n 3 --calm --script missed.txt --seeds 0 --jobs 1 --out out", id="built-in"),
