@@ -54,7 +54,7 @@ def save_rerun_page(
         outcome = run_with_progress(program.launcher, setup, record_into(recorded), "rerunning for the page")
         page = _build_page(ctx, program, recorded, outcome, diagnosis)
         saved = save_output(Path(path), page.render().encode())
-    return str(saved) if saved else ""
+    return "" if saved is None else str(saved)
 
 
 def _build_page(

@@ -15,6 +15,7 @@ from scenarios.records.outcome import Outcome, ViolationSummary
 from scenarios.watch.description import describe_run
 from scenarios.watch.messages import START_WORKLOAD, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
+from tui.browser.run_page.page import render_document
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, USAGE, VIOLATION
 from tui.cli.incident.demo import PLAYLIST, build_playlist
@@ -173,13 +174,14 @@ def test_failed_rehearsal_exports_nothing(options, rehearsed, tmp_path, monkeypa
     monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
     monkeypatch.setattr(Acted, "ends", {"retry-double-charge": "VACUOUS"})
     file = tmp_path / "demo.html"
-    file.write_text("previous")
+    previous = render_document("previous", ())
+    file.write_text(previous)
     command = ["demo", "stale-lock-holder,retry-double-charge", "--runs", str(tmp_path), "--export", str(file)]
     assert run([*command, *options]) == VIOLATION
     out, err = capsys.readouterr()
     assert [line.split()[0] for line in out.splitlines() if ", fixed " in line] == rehearsed
     assert "nothing was exported" in err
-    assert file.read_text() == "previous"
+    assert file.read_text() == previous
 
 
 @pytest.mark.parametrize(
