@@ -48,13 +48,13 @@ def save_rerun_page(
     ctx: click.Context, program: Program, setup: ProgramSetup, path: str, diagnosis: Diagnosis | None = None
 ) -> str:
     """Run a setup again and write its page. Return the page's path, or "" after an error."""
-    saved = None
+    saved = ""
     with warn_on_error("the page"):
         recorded: list[Event | HistoryLine] = []
         outcome = run_with_progress(program.launcher, setup, record_into(recorded), "rerunning for the page")
         page = _build_page(ctx, program, recorded, outcome, diagnosis)
-        saved = save_output(Path(path), page.render().encode())
-    return "" if saved is None else str(saved)
+        saved = str(save_output(Path(path), page.render().encode()))
+    return saved  # noqa: RET504 - the block above swallows its errors
 
 
 def _build_page(
