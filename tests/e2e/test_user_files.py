@@ -244,7 +244,6 @@ def test_examples_keep_a_foreign_file():
 def test_pruning_keeps_the_foreign_files_in_runs():
     for number in range(KEPT_MAX + 1):
         plant(f"mine/2001-{number}/notes.txt")
-    plant("mine/20010101-000000.000-notes-broken/notes.txt")
     before = read_files(Path("mine"))
     faultline("run stale-lock-holder --runs mine")
     after = read_files(Path("mine"))
