@@ -10,6 +10,8 @@ Invariants:
 - Any other fixture of the same name takes precedence.
 """
 
+from __future__ import annotations  # pytest inspects each fixture, and evaluating `faultline.Lab` would load the API
+
 import inspect
 import os
 import shlex
