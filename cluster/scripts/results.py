@@ -18,6 +18,7 @@ from cluster.commands import display_command, model
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND, Micros
 from cluster.scripts.schedule import executed_command, fault_duration_us
+from cluster.server_file.secret_references import is_hidden_form
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import CommandDone, Event
 
@@ -127,9 +128,11 @@ class ScriptResults:
     def record_misses(self, misses: Mapping[str, str]) -> None:
         """Apply `RunChecked.misses`. A lab confirms an aimed fault at once, but its line is done only if it strikes."""
         for index, result in enumerate(self._results):
-            if reason := misses.get(executed_command(result.line.command).canonical()):
-                self._results[index] = LineResult(result.line)
-                self.add(index, CommandResult(CommandOutcome.CANCELLED, reason))
+            command = executed_command(result.line.command).canonical()
+            for missed, reason in misses.items():
+                if missed == command or is_hidden_form(missed, command):
+                    self._results[index] = LineResult(result.line)
+                    self.add(index, CommandResult(CommandOutcome.CANCELLED, reason))
 
     def record_end(self, length_us: Micros, active_faults: Container[int]) -> None:
         """Note each line whose first fault is still active, and has a `for` clause that exceeds the run's length."""

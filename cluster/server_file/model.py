@@ -167,7 +167,7 @@ class Server(msgspec.Struct, frozen=True, kw_only=True):
         is_on_localhost: Whether its `address` key says localhost, which can mean 127.0.0.1 or ::1.
         proxy_port: The fixed number of the proxy port of `client_port`, or 0 for a free one.
         password: The password of its workload client, and the value of `{password}`.
-        passwords: All of the file's passwords, and each `{env.NAME}` that is named like a secret. Set by expansion.
+        passwords: All of the file's passwords, and each `{env.NAME}` that is no setting. Set by expansion.
         masked: The texts to mask in its command line and its output: those, and the file's tokens (see `tokens`).
         init: The command that prepares an empty data directory, before `command` runs.
         cwd: The directory in which `init` and `command` run, or "" for faultline's own.
@@ -333,6 +333,11 @@ class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def longest_within_us(self) -> Micros:
         return max((check.within_us for check in self.checks), default=0)
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """The value of each `{env.NAME}` that the file uses, by NAME."""
+        return {name.removeprefix("env."): value for name, value in self.constants.items() if name.startswith("env.")}
 
     @property
     def is_application(self) -> bool:

@@ -87,8 +87,18 @@ def is_secret_variable(name: str, value: str) -> bool:
     return bool(_SECRET_VARIABLE.search(name)) and len(value) >= PART_CHARS_MIN
 
 
+def is_masked_value(word: str) -> bool:
+    """Return whether an argument was copied from a masked command. Code or a cron entry can have asterisks too."""
+    return word == MASK or word.endswith((f"={MASK}", f" {MASK}")) or f":{MASK}@" in word
+
+
 def is_ordinary(password: str) -> bool:
     return bool(_ORDINARY.fullmatch(password))
+
+
+def omit_ordinary(passwords: Iterable[str]) -> tuple[str, ...]:
+    """Return the passwords that can be masked in any text, even in one whose words have a meaning."""
+    return tuple(password for password in passwords if not is_ordinary(password))
 
 
 def _match_escaped(char: str, count: int) -> str:
@@ -119,6 +129,11 @@ def _compile(password: str) -> tuple[str, re.Pattern[str]]:
     # A check shortens the values that it quotes, possibly in the middle of a password.
     parts[PART_CHARS_MIN:] = [rf"(?:{part}|\\?(?=…))" for part in parts[PART_CHARS_MIN:]]
     return anchor, re.compile(f"(){''.join(parts)}")
+
+
+def list_anchors(passwords: Iterable[str]) -> set[bytes]:
+    """Return texts of which any data that needs masking has at least one."""
+    return {anchor.encode() for anchor, _ in map(_compile, passwords)}
 
 
 def mask_passwords(text: str, passwords: Sequence[str]) -> str:

@@ -31,12 +31,23 @@ from cluster.server_file.model import (
     ServerFile,
 )
 from cluster.server_file.passwords import is_secret_variable, list_spellings
-from cluster.server_file.tokens import NamedValue, find_tokens, name_arguments
+from cluster.server_file.tokens import NamedValue, find_tokens, is_setting, name_arguments
 from cluster.text.input_limits import NESTING_MAX, SERVER_EXPANDED_CHARS_MAX
 
 # Some servers add an offset to a declared port, such as 1 or 10,000, to get another one.
 _FIRST_SIMULATED_PORT = 10_010
 _SIMULATED_PORT_STEP = 10
+_SHELL_VARIABLES = (
+    "HOME",
+    "JAVA_HOME",
+    "LD_LIBRARY_PATH",
+    "PATH",
+    "PWD",
+    "PYTHONPATH",
+    "TMPDIR",
+    "USER",
+    "VIRTUAL_ENV",
+)
 
 
 _NAME = r"[A-Za-z_][A-Za-z0-9_.-]{0,200}"
@@ -86,10 +97,20 @@ def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], r
     named = [*file.constants.items(), *(item for server in servers for item in server.env.items())]
     passwords = [value for name, value in named if name.lower().endswith("password")]
     passwords += (server.password for server in servers)
-    from_host = {value for name, value in file.constants.items() if name.startswith("env.")}
+    from_host = set(file.variables.values())
     passwords += {value for name, value in named if is_secret_variable(name.removeprefix("env."), value)} & from_host
+    passwords += _list_host_secrets(file)
     masked = list_spellings([*passwords, *find_tokens(_list_named_values(file))])
     return tuple(replace(server, masked=masked, passwords=list_spellings(passwords)) for server in servers)
+
+
+def _list_host_secrets(file: ServerFile) -> Iterator[str]:
+    """Yield the values of `{env.NAME}` that are secrets whatever their names, and the passwords of their URLs."""
+    for name, value in file.variables.items():
+        is_public = name in _SHELL_VARIABLES or value in file.names  # stack traces and reports are full of these
+        if not is_public and not is_setting(value):
+            yield value
+            yield from find_tokens([("", value)])
 
 
 def _list_named_values(file: ServerFile) -> Iterator[NamedValue]:
@@ -130,13 +151,13 @@ def allocate_simulated(file: ServerFile, *, avoids_proxy_ports: bool = True) -> 
     return allocations
 
 
-def list_passwords(file: ServerFile) -> tuple[str, ...]:
+def list_secrets(file: ServerFile) -> tuple[str, ...]:
     """Return `Server.masked`, with a simulated run's values for any placeholders."""
     return expand_servers(file, allocate_simulated(file), "sim")[0].masked
 
 
 def list_tokens(file: ServerFile) -> tuple[str, ...]:
-    """Return those of `list_passwords` that are masked only because they are tokens."""
+    """Return those of `list_secrets` that are masked only because they are tokens."""
     server = expand_servers(file, allocate_simulated(file), "sim")[0]
     return tuple(each for each in server.masked if each not in server.passwords)
 

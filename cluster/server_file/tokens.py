@@ -3,13 +3,21 @@
 A token is masked wherever it occurs, as a password is. But its name is only a hint, and many such names belong to a
 setting, as in `idempotency_key = "true"` or `QUEUE_KEY = "jobs:pending"`. Masking those values would garble every
 request and log line that has them, so a value that reads like a setting is no token.
+
+A value from the user's environment needs no such name. It is a secret unless `is_setting` accepts it.
 """
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 
-from cluster.server_file.passwords import is_secret_variable, list_url_passwords
+from cluster.server_file.passwords import (
+    PART_CHARS_MIN,
+    is_secret_variable,
+    list_spellings,
+    list_url_passwords,
+    mask_passwords,
+)
 
 NamedValue = tuple[str, str]
 
@@ -18,6 +26,14 @@ _WORD_OR_NUMBER = re.compile(r"[A-Za-z][a-z]{0,7}|[A-Z]{1,8}|-?\d{1,9}(?:\.\d{1,
 _FILE = re.compile(r"[\w./~-]+\.(?:pem|key|crt|pub|p12|jks|json|txt|conf|py|js|sh)")
 # Most keys are those of a store or a table, as `order_id` and `jobs:v2` are. A generated key has digits or capitals.
 _WORDS = re.compile(r"/?[a-z]{1,12}\d?(?:[-_.:/ ](?:[a-z]{1,12}\d?|\d{1,3}))*")
+_LOCAL_ADDRESS = re.compile(r"(?:[a-z]+://)?(?:localhost|\d{1,3}(?:\.\d{1,3}){3}|\[::1\])(?::\d{1,5})?(?P<path>/.*)?")
+_LOCALE = re.compile(r"(?:C|[a-z]{2}_[A-Z]{2})(?:\.(?:UTF-8|utf8))?")
+# As long as "recommendations", "OrderLineItems", a year, a version or "500ms". A generated secret mixes its letters and
+# digits, or is longer.
+_NAME_PART = re.compile(r"[a-z]{1,15}|v?\d{1,4}|\d{1,4}[a-z]{1,2}")
+_CAPITALIZED_NAME = re.compile(r"(?:[A-Z][a-z]{2,14}){1,3}|[A-Z]{1,8}(?:_[A-Z]{1,9}){1,2}")
+_NAME_PARTS_MAX = 3  # as in `order_line_items`; a passphrase or a card number has four
+_TELLING_CHARS_MIN = 8  # a shorter part of a secret, such as `4f2a`, can also be an ID
 _CREDENTIAL_KEY = re.compile(r"(?i)api|secret|access|private|sign|crypt|master|licen[cs]e|auth|app")
 # Only an option's value can have spaces. `API_TOKEN=x ./start` is a shell's script.
 _ASSIGNMENT = re.compile(r"(?P<name>(?P<dash>-)?[\w.-]+)=(?P<value>(?(dash).*|\S*))")
@@ -40,6 +56,41 @@ def _is_token(name: str, value: str) -> bool:
     is_plain_key = name.endswith("key") and not _CREDENTIAL_KEY.search(name)
     is_method = name.endswith("auth") and not re.search("[: ]", value)  # `scram-sha-256`, unlike `user:password`
     return not ((is_plain_key or is_method) and _WORDS.fullmatch(value))
+
+
+def is_setting(value: str) -> bool:
+    """Return whether a value reads like a word, a number, an address, or the name of a table or a directory."""
+    if address := _LOCAL_ADDRESS.fullmatch(value):
+        value = address["path"] or ""
+    return all(map(_is_name, value.split("/")))
+
+
+def _is_name(text: str) -> bool:
+    if len(text) < PART_CHARS_MIN or any(
+        each.fullmatch(text) for each in (_WORD_OR_NUMBER, _CAPITALIZED_NAME, _LOCALE)
+    ):
+        return True
+    parts = re.split("[-_.: ]", text.strip("-_.:"))
+    return len(parts) <= _NAME_PARTS_MAX and all(map(_NAME_PART.fullmatch, parts))
+
+
+def add_parts(secrets: Sequence[str]) -> tuple[str, ...]:
+    """Return the secrets and their telling parts, for a text in which punctuation may have split them."""
+    parts = (part for secret in secrets for part in re.findall(r"[^\W_]+", secret))
+    return list_spellings(
+        [*secrets, *(part for part in parts if len(part) >= _TELLING_CHARS_MIN and not _is_name(part))]
+    )
+
+
+def list_secret_variables(environment: Mapping[str, str]) -> list[str]:
+    """Return the names of the variables that hold a token."""
+    return sorted(name for name, value in environment.items() if any(find_tokens([(name, value)])))
+
+
+def mask_arguments(command: Sequence[str], secrets: Sequence[str] = ()) -> list[str]:
+    """Mask the `secrets` in a message node's command line, and also its own tokens."""
+    secrets = list_spellings([*secrets, *find_tokens(name_arguments(command))])
+    return [mask_passwords(word, secrets) for word in command]
 
 
 def name_arguments(command: Sequence[str]) -> Iterator[NamedValue]:

@@ -1,7 +1,7 @@
 """`Redactor`: masks secrets in the events, history and results of a run, after the checks have read the real data.
 
 Invariants:
-- Identifiers, numbers and faults stay intact, even if a secret equals one.
+- Identifiers and numbers stay intact, even if a secret equals one. So do the words of a fault or a script line.
 - Different values stay different, so a masked history has the same verdict.
 """
 
@@ -16,11 +16,19 @@ from msgspec.structs import asdict, replace
 
 from cluster.commands.script import ScriptLine
 from cluster.server_file.log_secrets import LogMasker, mask_output
-from cluster.server_file.passwords import MASK, is_ordinary, mask_passwords, mask_sentence
+from cluster.server_file.passwords import MASK, list_anchors, mask_passwords, mask_sentence, omit_ordinary
+from cluster.server_file.secret_references import hide_secrets
 from cluster.telemetry.event_types.check_output import Excerpt
 from cluster.telemetry.event_types.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
 from cluster.telemetry.event_types.servers import ServerInfo
-from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX, MessagesLogged, RequestsLogged, StderrLine
+from cluster.telemetry.event_types.traffic import (
+    STDERR_CHARS_MAX,
+    MessagesLogged,
+    RequestsLogged,
+    StderrLine,
+    StderrLogged,
+    TrafficCounted,
+)
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
@@ -31,11 +39,17 @@ _TEXT_FIELDS = {
     *("entries", "evidence", "examples", "key", "unknown", "vacuous_reason", "value", "values", "witness"),
     *("condition", "crash_details", "event", "point", "notes", "state_gaps", "state_notes", "warnings"),
     *("emptied", "incomplete_invariants", "invariant_mistakes", "key_notes", "unusable_code"),
+    *("action_failures", "dead_thread", "hint"),
 }
 # The fields that can quote a program's output. No run takes its input from them, so a wrong guess changes no result.
 _OUTPUT_FIELDS = {
     *("action_failures", "answer", "crash_details", "dead_thread", "description", "detail", "evidence", "hint"),
     *("message", "notes", "reason", "stopped_by", "text", "vacuous_reason", "warnings", "witness"),
+}
+# The fields that can quote a command or a server, but whose ordinary words have a meaning, or which readers compare.
+_COMPARED_FIELDS = {
+    *("change", "doubt", "expected", "freeze_condition", "longer_word", "no_effect", "operation", "pattern"),
+    *("progress", "role", "rules", "shard"),
 }
 _REQUEST_FIELDS = {"error", "item", "label", "pattern", "result", "shape", "subject", "text"}
 _IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
@@ -53,7 +67,6 @@ class Redactor:
         self,
         secrets: Sequence[str],
         *,
-        masks_commands: bool = False,
         is_application: bool = False,
         keeps_values: bool = True,
         request_secrets: Sequence[str] = (),
@@ -63,8 +76,8 @@ class Redactor:
         self._logs = defaultdict[str, LogMasker](self._create_masker)  # by node
         self._secrets = secrets
         self._request_secrets = request_secrets
-        self._command_secrets = secrets if masks_commands else ()  # a server's command arrives without its passwords
-        self._distinctive = [secret for secret in secrets if not is_ordinary(secret)]
+        self._anchors = {*list_anchors(secrets), MASK.encode()}  # a real `***` must be told from a masked secret
+        self._distinctive = omit_ordinary(secrets)
         self._numbers = defaultdict[str, dict[str, int]](dict)  # by masked and real value
 
     def redact[T](self, item: T) -> T:
@@ -79,36 +92,50 @@ class Redactor:
             case str():
                 if self._request_secrets and field in _REQUEST_FIELDS:
                     value = mask_passwords(value, self._request_secrets)
+                if field in _COMPARED_FIELDS:
+                    return hide_secrets(value, self._secrets)
                 text = mask_sentence(value, self._secrets) if field in _TEXT_FIELDS else value
                 return self._mask_undeclared(text) if field in _OUTPUT_FIELDS else text
             case int() | float() | None:  # most values, which need not try every case
                 return value
             case msgspec.Struct():
                 return self._visit_struct(value)
+            case tuple() if field == "operations":  # a setup has thousands, and they are only numbers
+                return value
             case tuple() if field == "log_tail" and self._is_application:
                 log = self._create_masker()
                 return tuple(log.mask(mask_sentence(line, self._secrets)) for line in value)
             case dict() if field == "read_values":
                 return {text and self._number(text, self._visit(text, "value")): count for text, count in value.items()}
+            case dict() if field == "misses":  # a script's lines are found by these keys
+                return {hide_secrets(key, self._secrets): self._visit(text, "reason") for key, text in value.items()}
             case dict():
                 return {key: self._visit(item, field) for key, item in value.items()}
         return type(value)(self._visit(item, field) for item in value) if type(value) in (tuple, list) else value
 
     def _visit_struct(self, value: msgspec.Struct) -> msgspec.Struct:
         match value:
-            case HistoryLine() | StateReported() if not self._secrets:
+            case HistoryLine() | StateReported() if not self._may_have_secret(value):
                 return value
-            case FaultBegan() | ScriptLine() | MessagesLogged():  # a server's packets are logged without their data
+            case TrafficCounted() | StderrLogged() if not self._is_application and not self._may_have_secret(value):
                 return value
+            case MessagesLogged():  # `MessageLog` has masked them, and a server's packets are logged without their data
+                return value
+            case ScriptLine():
+                return replace(value, command=self._hide_in_command(value.command))
+            case FaultBegan():
+                text = hide_secrets(value.text, self._secrets)
+                requested_text = hide_secrets(value.requested_text, self._secrets)
+                return replace(value, text=text, requested_text=requested_text)
             case RequestsLogged() if not self._request_secrets:  # the decoders have masked them
                 return value
             case StderrLine():
                 return self._mask_log_line(value)
-            case Excerpt():
-                return replace(value, head=self._mask_lines(value.head), tail=self._mask_lines(value.tail))
+            case Excerpt():  # `build_excerpt` has masked it
+                return value
             case ServerInfo():
-                command = mask_passwords(value.command, self._command_secrets)
-                return replace(value, command=self._mask_undeclared(command)[:LINE_CHARS_MAX])
+                # Its command arrives without the secrets.
+                return replace(value, command=self._mask_undeclared(value.command)[:LINE_CHARS_MAX])
             case HistoryLine():
                 return self._mask_history(value)
             case StateReported():
@@ -119,18 +146,29 @@ class Redactor:
                 return replace(value, fields=fields, log=self._visit(value.log, ""))
         return replace(value, **{name: self._visit(item, name) for name, item in asdict(value).items()})
 
+    def _may_have_secret(self, value: msgspec.Struct) -> bool:
+        """Rule out most items at once. Encoding one is many times faster than visiting its fields."""
+        if not self._secrets:
+            return False
+        data = msgspec.msgpack.encode(value)
+        return any(anchor in data for anchor in self._anchors)
+
+    def _hide_in_command(self, value: Any) -> Any:
+        if isinstance(value, str):
+            return hide_secrets(value, self._secrets)
+        if isinstance(value, msgspec.Struct):  # the command, or the one that it repeats
+            return replace(value, **{name: self._hide_in_command(item) for name, item in asdict(value).items()})
+        return value
+
     def _mask_undeclared(self, text: str) -> str:
         return mask_output(text) if self._is_application else text
 
     def _mask_log_line(self, line: StderrLine) -> StderrLine:
-        text = mask_passwords(line.text, self._secrets)
-        if self._is_application:
-            text = self._logs[line.node].mask(text)
+        if not self._is_application:  # the secrets were masked when the line was read
+            return line
+        text = self._logs[line.node].mask(line.text)
         # A mask can be longer than its secret, and readers reject an oversized event.
         return replace(line, text=text[: max(len(line.text), STDERR_CHARS_MAX)])
-
-    def _mask_lines(self, lines: Sequence[str]) -> tuple[str, ...]:
-        return tuple(mask_passwords(line, self._secrets) for line in lines)
 
     def _mask_history(self, line: HistoryLine) -> HistoryLine:
         if line.is_json:  # its ordinary words and numbers have a meaning, such as "append"

@@ -24,3 +24,8 @@ def format_ordinal(number: int) -> str:
 def join_words(words: Sequence[str], conjunction: str = "and") -> str:
     """Join words as a list: `a`, `a and b`, `a, b and c`."""
     return f"{', '.join(words[:-1])} {conjunction} {words[-1]}" if len(words) > 1 else "".join(words)
+
+
+def shorten(text: str, limit: int) -> str:
+    """Cut a text to `limit` characters. The ellipsis also lets a secret that was cut in two be masked."""
+    return text if len(text) <= limit else text[: limit - 1] + "…"

@@ -21,6 +21,7 @@ from cluster.server_file.config import check_addresses, check_workload
 from cluster.server_file.host import resolve_localhost
 from cluster.server_file.loading import load_server_file, require_programs
 from cluster.server_file.model import Server, ServerFile
+from cluster.server_file.passwords import MASK, is_masked_value
 from cluster.telemetry.event_types.servers import count_ports
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.user_systems.nemesis import check_kinds, resolve_kinds
@@ -123,6 +124,9 @@ def build_server_spec(
 
 def load_servers(path: str | Sequence[str], workload: str | None, params: Mapping[str, object] | None) -> ServerFile:
     """Read a server file, and choose its workload and its programs. The arguments are those of `build_server_spec`."""
+    for name, value in (params or {}).items():
+        if is_masked_value(str(value)):
+            raise UsageError(f"--param: {name} is masked; replace {MASK} with its value")
     file = _select_workload(load_server_file(path, WORKLOADS, params), workload)
     return replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
 

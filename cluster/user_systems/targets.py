@@ -15,7 +15,8 @@ from cluster.commands.verbs import select_verbs
 from cluster.core.types import NodeId
 from cluster.server_file.model import Action, Server, ServerFile
 from cluster.server_file.passwords import PART_CHARS_MIN, list_spellings
-from cluster.server_file.placeholders import list_passwords, list_tokens
+from cluster.server_file.placeholders import list_secrets, list_tokens
+from cluster.server_file.tokens import find_tokens, name_arguments
 from cluster.telemetry.event_types.servers import build_server_dialect
 from cluster.telemetry.history.history_line import SINGLE_WRITER_KEY_PREFIX
 
@@ -78,16 +79,16 @@ class TargetKind:
         """Return the `n` of `--clients 2n`."""
         return node_count
 
-    def list_passwords(self) -> Sequence[str]:
-        """Return the values to mask in all output."""
-        return ()
-
     def list_secrets(self) -> tuple[str, ...]:
-        """Return the values to keep out of repros and pages: the passwords, and those of `{env.NAME}`."""
+        """Return the values to mask in all output."""
         return ()
 
     def list_tokens(self) -> tuple[str, ...]:
         """Return the secrets that are masked only because they are tokens. Repros up to format 13 contain them."""
+        return ()
+
+    def list_old_secrets(self) -> tuple[str, ...]:
+        """Return what repros up to format 14 mask in shapes and in the codes of crashes, which a replay must match."""
         return ()
 
     def list_other_secrets(self) -> tuple[str, ...]:
@@ -107,6 +108,15 @@ class MessageNodes(TargetKind):
     is_quick = True
     unsupported_conditions = ("suspected", "voter")
     nemesis_kinds = ("partition", "pause", "kill")
+
+    def __init__(self, command: Sequence[str | bytes] = (), environment: Mapping[str, str] = {}) -> None:
+        self._command = command
+        self._environment = environment
+
+    def list_secrets(self) -> tuple[str, ...]:
+        """Return the tokens among the nodes' arguments, and in the environment, all of which they inherit."""
+        words = [word if isinstance(word, str) else word.decode(errors="surrogateescape") for word in self._command]
+        return list_spellings(find_tokens([*name_arguments(words), *self._environment.items()]))
 
 
 class Servers(TargetKind):
@@ -172,23 +182,22 @@ class Servers(TargetKind):
     def count_client_nodes(self, node_count: int) -> int:
         return max(1, sum(server.client is not None for server in self.servers))
 
-    def list_passwords(self) -> Sequence[str]:
-        return list_passwords(self._file)
-
     def list_secrets(self) -> tuple[str, ...]:
-        return list_spellings([*self.list_passwords(), *self._list_host_values()])
+        return list_secrets(self._file)
 
     def list_tokens(self) -> tuple[str, ...]:
-        from_host = list_spellings(self._list_host_values())
-        return tuple(token for token in list_tokens(self._file) if token not in from_host)
+        return list_tokens(self._file)
 
-    def _list_host_values(self) -> list[str]:
-        variables = (value for name, value in self._file.constants.items() if name.startswith("env."))
-        return [value for value in variables if len(value) >= PART_CHARS_MIN]
+    def list_old_secrets(self) -> tuple[str, ...]:
+        variables = (value for value in self._file.variables.values() if len(value) >= PART_CHARS_MIN)
+        return list_spellings([*self.list_secrets(), *variables])
 
 
 MESSAGE_NODES = MessageNodes()
 
 
-def kind_of(file: ServerFile | None) -> TargetKind:
-    return MESSAGE_NODES if file is None else Servers(file)
+def kind_of(
+    file: ServerFile | None, command: Sequence[str | bytes] = (), environment: Mapping[str, str] = {}
+) -> TargetKind:
+    """Return the kind of a server file, or else of message nodes. Only `list_secrets` needs the other arguments."""
+    return MessageNodes(command, environment) if file is None else Servers(file)

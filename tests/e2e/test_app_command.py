@@ -110,7 +110,7 @@ def test_cell_of_a_late_response_ends_soon_after_the_timeout_and_its_repro_repla
     assert failure["story"]["lines"][1]["text"] == "the response is late, and checkout stops waiting after 2.0 s"
     repro = json.loads(Path(failure["repro"]).read_text())
     replay = json.loads(faultline(runtime, "sim", "--json", "--repro", failure["repro"], str(SHOP)).stdout)
-    assert (repro["format"], replay["trace_hash"]) == ("faultline repro 14", repro["trace_hash"])
+    assert (repro["format"], replay["trace_hash"]) == ("faultline repro 15", repro["trace_hash"])
     assert sum(kind["succeeded"] for kind in replay["requests"]) < 100  # those of a few seconds
 
 

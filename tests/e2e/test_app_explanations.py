@@ -91,8 +91,10 @@ def test_token_is_in_no_output_but_a_replay_notices_its_change(run, is_released)
     assert "found with --param 'api_token=***'" in outputs[-1]
     outputs.append(run(*replay, *token, "--json", "--log-dir", "logs", "--page", "replay.html", exit_code=1))
     assert json.loads(outputs[-1].splitlines()[0])["replay"]["reproduced"]
-    outputs.append(run(*replay, "--param", "api_token=madeupValid", "--seeds", "0..0", exit_code=0))
-    assert "--param api_token has changed" in outputs[-1]
+    # Only a repro that has the old value can show that a parameter has changed.
+    exit_code, reason = (0, "--param api_token has changed") if is_released else (3, "found no change to the program")
+    outputs.append(run(*replay, "--param", "api_token=madeupValid", "--seeds", "0..0", exit_code=exit_code))
+    assert reason in outputs[-1]
     Path("saved.json").unlink()
     files = [path for path in Path().rglob("*") if path.suffix in (".json", ".html", ".log")]
     assert len(files) == (3 if is_released else 6)

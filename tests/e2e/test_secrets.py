@@ -153,7 +153,7 @@ def token_file(tmp_path, monkeypatch):
 def test_repro_has_no_host_variable_and_still_names_its_crash(runtime, token_file, monkeypatch):
     search = ("-w", "none", "--explore=60s", "--stop=1", "--for=3s", "--faults=none", "--out=out", "--json")
     (violation,) = find_violation(runtime, "sim", token_file, *search)["violations"]
-    assert "ValueError: Jyv-north refused ***" in violation["evidence"]
+    assert "ValueError: *** refused ***" in violation["evidence"]
     path = Path(violation["repro"])
     assert path.name == "repro-db-crash-ValueError-refused-0.json"
     assert re.findall(b"Zqx|Wvk|Jyv", read_decoded(path)) == []
@@ -168,11 +168,10 @@ def test_repro_has_no_host_variable_and_still_names_its_crash(runtime, token_fil
 
 
 @pytest.mark.processes
-def test_real_time_run_masks_only_the_secret_variable(runtime, token_file):
+def test_real_time_run_masks_a_variable_whatever_its_name(runtime, token_file):
     run = ("-w", "none", "--for=3s", "--headless", "--record=out/run.flt", "--json")
     find_violation(runtime, "own", token_file, *run)
     for name in ("printed.txt", "run.flt", "db.log"):
         text = next(Path("out").rglob(name)).read_bytes()
-        assert b"Jyv-north refused ***" in text
-        assert b"refused Zqx" not in text
-    assert b"Zqx-Wvk" not in Path("out/run.flt").read_bytes()
+        assert b"*** refused ***" in text
+        assert re.findall(b"Zqx-|Jyv-", text) == []

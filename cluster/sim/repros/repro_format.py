@@ -33,8 +33,9 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # 14: the clients of a live lab in the built-in cluster, and `Reenactment.live`. For programs, it replaces version 13,
 #     and has the options `baseline`, `restarts_drivers`, `has_refined_recovery` and `recovery_min_us`, as well as
 #     `ProgramSetup.masks_tokens`, `Dependencies.checksums`, and two more aimed faults.
-VERSION: Final = 14
-PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13, 14)
+# 15: for programs, it replaces version 14. It has `ProgramSetup.keeps_settings`, and masked arguments and scripts.
+VERSION: Final = 15
+PROGRAM_VERSIONS: Final = (7, 8, 9, 10, 11, 12, 13, 14, 15)
 VERSION_WITH_WHAT_IF: Final = 13
 VERSION_WITH_LAB_CLIENTS: Final = 14
 REPRO_BYTES_MAX: Final = 64 * 1024 * 1024

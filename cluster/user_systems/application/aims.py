@@ -15,13 +15,12 @@ earlier replies of its transaction can make it idle.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.commands import model
 from cluster.core.types import Micros, NodeId
-from cluster.server_file.passwords import is_ordinary, mask_passwords
 from cluster.telemetry.applications.work import StruckRequest
 from cluster.user_systems.application.interception import Effect, Interception
 from cluster.user_systems.application.patterns import Pattern, Write
@@ -82,16 +81,10 @@ def list_candidates(command: model.Aimable) -> tuple[str, ...]:
 
 
 class Aims:
-    """For each write, call `find`, then `prepare` if there is an aim, and then `record`.
+    """For each write, call `find`, then `prepare` if there is an aim, and then `record`."""
 
-    The `secrets` are masked in the shapes, so a pattern that spells one out is masked likewise.
-    """
-
-    def __init__(
-        self, tally: WorkTally, *, is_old_repro: bool = False, is_repro_13: bool = False, secrets: Sequence[str] = ()
-    ) -> None:
+    def __init__(self, tally: WorkTally, *, is_old_repro: bool = False, is_repro_13: bool = False) -> None:
         self._tally = tally
-        self._secrets = [secret for secret in secrets if not is_ordinary(secret)]  # a word can be a part of another
         self._matches = Pattern.matches
         if is_old_repro:
             self._matches = Pattern.matches_in_old_repro
@@ -118,8 +111,6 @@ class Aims:
     def _is_match(self, aim: Aim, write: Write, point: Point) -> bool:
         pattern = aim.pattern
         if pattern.point is None:
-            if self._secrets:
-                pattern = pattern._replace(text=mask_passwords(pattern.text, self._secrets))
             return self._matches(pattern, write)
         is_idle = aim.loses_request and point.replies in pattern.idle_replies
         return pattern.matches_point(point) and not is_idle
@@ -201,6 +192,8 @@ def _choose_exchange(pattern: Pattern, exchanges: list[Exchange]) -> Exchange:
     """Return the request whose response decides. Once the last one has a response, all have taken effect."""
     if pattern.needs_data:  # in a pipeline, the poll need not be the last
         for exchange in exchanges:
-            if not exchange.request.is_framing and pattern.matches_shapes([exchange.request.shape]):
+            request = exchange.request
+            shapes = filter(None, (request.shape, request.unmasked_shape))
+            if not request.is_framing and any(pattern.matches_shapes([shape]) for shape in shapes):
                 return exchange
     return exchanges[-1]

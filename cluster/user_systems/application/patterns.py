@@ -6,6 +6,8 @@ quotes do not matter, a number or a placeholder matches any value, and `…` sta
 An operation, as in `POST /rpc (charge)`, counts only for a pattern that has a parenthesis or begins with the command.
 Otherwise `GET user` would strike `POST /graphql (getUser)`.
 
+A pattern matches a shape with or without its secrets, so a mask never makes a fault miss.
+
 A pattern can end with a *point* (see `points`), as in `RPUSH jobs ? @3f9a12c4/7!0b1c2d3e`. Its text is then only a
 label. It matches the writes with the key 3f9a12c4 from the seventh on, unless their replies have a digest after a `!`.
 
@@ -47,6 +49,7 @@ class Write(NamedTuple):
     sent: tuple[str, ...]
     old_shapes: tuple[str, ...]  # `shapes`, as old repros know them
     coarse: Write | None = None  # the same write with its coarse shapes, if those differ
+    unmasked: Write | None = None  # the same write with the secrets in its shapes, if it has any; only for matching
 
     @classmethod
     def build(cls, shapes: Sequence[str], previous: Write | None = None, old_shapes: Sequence[str] = ()) -> Write:
@@ -63,6 +66,21 @@ class Write(NamedTuple):
         shapes = [each.shape for each in requests]
         coarse_shapes = [each.coarse_shape or each.shape for each in requests]
         old_shapes = [each.old_shape or each.coarse_shape or each.shape for each in requests]
+        write = cls._build_with_coarse(shapes, coarse_shapes, previous, old_shapes)
+        unmasked_previous = previous and previous.unmasked
+        if not unmasked_previous and not any(each.unmasked_shape for each in requests):
+            return write
+        shapes = [each.unmasked_shape or each.shape for each in requests]
+        coarse_shapes = [each.unmasked_coarse_shape or each.coarse_shape or each.shape for each in requests]
+        unmasked = cls._build_with_coarse(shapes, coarse_shapes, unmasked_previous or previous, ())
+        if (unmasked.shapes, unmasked.sent) == (write.shapes, write.sent):
+            return write
+        return write._replace(unmasked=unmasked)
+
+    @classmethod
+    def _build_with_coarse(
+        cls, shapes: Sequence[str], coarse_shapes: Sequence[str], previous: Write | None, old_shapes: Sequence[str]
+    ) -> Write:
         write = cls.build(shapes, previous, old_shapes)
         if coarse_shapes == shapes:
             return write
@@ -114,6 +132,8 @@ class Pattern(NamedTuple):
         return point.key == self.point.key and point.occurrence >= self.point.occurrence
 
     def matches(self, write: Write) -> bool:
+        if write.unmasked is not None and self.matches(write.unmasked):
+            return True
         if write.coarse is not None:
             if self.matches(write.coarse):
                 return True

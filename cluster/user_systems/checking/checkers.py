@@ -39,6 +39,7 @@ from cluster.telemetry.history.history_line import (
 )
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
+from cluster.text.phrases import shorten
 from cluster.user_systems.application.evidence import SUCCESSES_MIN
 from cluster.user_systems.application.faults import FaultHistory
 from cluster.user_systems.checking.application import ApplicationCheck
@@ -216,7 +217,9 @@ class UserNodeCheckers(Checkers):
         self._emit_problem_statuses(now)
 
     def _emit_status(self, check: str, status: CheckStatus, now: Micros) -> None:
-        self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
+        self._set_status(
+            check, status.state, shorten(status.evidence, LINE_CHARS_MAX), status.checked, now, status.detail
+        )
 
     def _count_checked(self) -> dict[str, int]:
         """Return how many items (messages, servers, requests or terms) each check has examined."""
@@ -300,8 +303,8 @@ class UserNodeCheckers(Checkers):
         self._publish(
             RunChecked(
                 now,
-                vacuous_reason=vacuity.reason[:LINE_CHARS_MAX] if vacuity else "",
-                witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
+                vacuous_reason=shorten(vacuity.reason, LINE_CHARS_MAX) if vacuity else "",
+                witness=tuple(shorten(line, LINE_CHARS_MAX) for line in result.witness[:_WITNESS_LINES_MAX]),
                 notes=(*result.notes, *self._build_notes(), *application_notes, *notes),
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
                 cited=tuple(each for each in result.cited if each.row < _WITNESS_LINES_MAX),

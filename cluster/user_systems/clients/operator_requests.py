@@ -3,6 +3,7 @@
 from typing import Any
 
 from cluster.commands import model
+from cluster.text.phrases import shorten
 from cluster.user_systems.protocol.control import Response
 from cluster.user_systems.protocol.message import canonical_json
 from cluster.user_systems.workloads import lin_kv
@@ -30,5 +31,6 @@ def build_response(request: int, command: model.Put | model.Get, node: str, outc
         return Response(request, True, f"written by {node}")
     if result[0] is None:
         return Response(request, True, f"{command.key} does not exist ({node})")
-    value = (result[0] if isinstance(result[0], str) else canonical_json(result[0]))[:_SHOWN_VALUE_CHARS_MAX]
+    text = result[0] if isinstance(result[0], str) else canonical_json(result[0])
+    value = shorten(text, _SHOWN_VALUE_CHARS_MAX)
     return Response(request, True, f"{command.key} = {value} ({node})", value)

@@ -5,8 +5,9 @@ from collections.abc import Sequence, Sized
 from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from cluster.server_file.passwords import mask_passwords
+from cluster.server_file.passwords import MASK, mask_passwords
 from cluster.telemetry.event_types.traffic import RequestAccess, RequestFate
 from cluster.text.escaping import escape_line
 from cluster.user_systems.decoding.values import is_whole, shorten
@@ -64,6 +65,9 @@ class Request(Struct, frozen=True):
     script_hash: str = ""
     # It shows no work either, like a pool's reset. But a fault can strike it, and may then cause a retry of the work.
     is_housekeeping: bool = False
+    # Set only if the shape has a secret. They are for matching patterns, and are never shown or stored.
+    unmasked_shape: str = ""
+    unmasked_coarse_shape: str = ""
 
     @property
     def shows_work(self) -> bool:
@@ -138,6 +142,9 @@ class Reporter:
             script_hash=description.script_hash,
             is_housekeeping=description.is_housekeeping,
         )
+        if MASK in shape:
+            coarse_shape = description.coarse_shape or description.shape
+            request = replace(request, unmasked_shape=description.shape, unmasked_coarse_shape=coarse_shape)
         self._sent_count += 1
         self.events.append(RequestEvent("sent", request))
         return request

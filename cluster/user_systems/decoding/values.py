@@ -6,6 +6,7 @@ from typing import Final
 
 from cluster.server_file.passwords import MASK
 from cluster.server_file.secret_patterns import is_secret, is_secret_name, mask_secrets
+from cluster.text.phrases import shorten
 from cluster.user_systems.decoding.binary import Mark, Token, read_printable_runs, read_serialized
 
 __all__ = ["VALUE_CHARS_MAX", "format_value", "is_secret_name", "is_whole", "qualify_column", "remove_ids", "shorten"]
@@ -36,10 +37,6 @@ _ID = re.compile(
       | [a-f]{6,}
     ) (?![^\W_])"""
 )
-
-
-def shorten(text: str, limit: int) -> str:
-    return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
 def is_whole(value: str) -> bool:

@@ -16,7 +16,7 @@ from cluster.lab.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.event_types.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.event_types.traffic import PHASE_FINISHED, PHASE_FINISHING, PHASE_RUNNING, MessagesManipulated
 from cluster.telemetry.queries.roster import build_roster
-from cluster.text.phrases import format_count
+from cluster.text.phrases import format_count, shorten
 from cluster.user_systems.live.disk_faults import check_disk_fault
 from cluster.user_systems.live.lab import UserNodeLab
 from cluster.user_systems.maelstrom.ordering import check_ordered_verbs
@@ -184,7 +184,7 @@ class UserNodeExecutor(CommandExecutor):
             raise UsageError(response.text)
         if not isinstance(command, user_nodes.Break | user_nodes.ClearRules) and self._lab.phase != PHASE_FINISHED:
             text = response.text if isinstance(command, user_nodes.MessageCommand) else command.canonical()
-            self._lab.event_hub.emit(MessagesManipulated(now_us(), text[:300], issuer))
+            self._lab.event_hub.emit(MessagesManipulated(now_us(), shorten(text, 300), issuer))
         return response.text
 
     async def _step(self) -> str:

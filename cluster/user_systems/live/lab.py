@@ -98,9 +98,8 @@ class UserNodeLab(Lab):
         )
         self.target = self.launcher.target
         self._is_application = kind_of(self.options.servers).is_application
-        passwords = self.target.servers[0].masked if self.target.servers else ()
         self._redactor: Redactor = Redactor(
-            passwords,
+            self.target.secrets,
             is_application=self._is_application,
             keeps_values=kind_of(self.options.servers).keeps_request_values,
         )

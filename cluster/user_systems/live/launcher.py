@@ -97,6 +97,7 @@ class UserNodeLauncher(ProcessLauncher):
             names={process: program.name for process, program in self.target.programs.items()},
             servers=self.target.servers,
             checks=self.target.checks,
+            secrets=tuple(map(os.fsencode, self.target.secrets)),
             volumes_dir=str(self._volumes_dir),
             proxies=tuple(
                 (server.node, port.name, port.proxy_port, port.port, port.host, server.is_attached)

@@ -4,15 +4,19 @@ A `MessageRecord` holds a message's state (in flight, held back by the user, del
 example, the cause of a response is its request, and the cause of a heartbeat is a timer.
 """
 
+import re
+from collections.abc import Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
+from cluster.server_file.passwords import MASK, mask_passwords
 from cluster.telemetry.event_types.traffic import (
     BODY_CHARS_MAX,
     MESSAGE_HELD,
     MESSAGE_IN_FLIGHT,
+    Alteration,
     MessageRecord,
     MessagesLogged,
 )
@@ -24,6 +28,7 @@ RECORDS_PER_S_MAX: Final = 2_000
 # cause is assumed to be a timer.
 CAUSE_WINDOW_US: Final[Micros] = 50 * MS
 
+_REST_OF_STRING = r'(?:[^"\\]|\\.)*"?'
 _RECENT_MESSAGES_MAX = 2_000
 _RECENT_LINE_BYTES_MAX = 4_096
 _BATCH_RECORDS_MAX = 500
@@ -38,6 +43,7 @@ class MessageLog:
         skipped: The number of messages that were not recorded since the last `take_changes`. The caller increments it.
         recent: The latest recorded messages by ID, except very large ones. The `dup` command can send one again.
         round_trip_us: The smoothed response time of each process.
+        secrets: The values to mask in the records. The messages themselves keep them.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -50,6 +56,7 @@ class MessageLog:
         self._records_per_s = RECORDS_PER_S_MAX
         self.budget = RECORDS_PER_S_MAX
         self.body_chars_max = BODY_CHARS_MAX
+        self.secrets: Sequence[str] = ()
         self.skipped = 0
         self.recent: dict[int, Message] = {}
         self.round_trip_us: dict[str, Micros] = {}
@@ -86,7 +93,7 @@ class MessageLog:
             cause=cause_id,
             cause_kind=cause_kind,
             is_manual=message.is_manual,
-            alteration=message.alteration,
+            alteration=self._mask_alteration(message.alteration),
         )
         if len(message.line) <= _RECENT_LINE_BYTES_MAX:
             self.recent[message.id] = message
@@ -118,6 +125,7 @@ class MessageLog:
     def update(self, message: Message, state: str, reason: str = "") -> None:
         """Record the new state of a message for which `add` was called."""
         record = self._undelivered.pop(message.id)
+        alteration = self._mask_alteration(message.alteration)
         self._changed[message.id] = record = replace(
             record,
             state=state,
@@ -125,8 +133,8 @@ class MessageLog:
             changed_us=self._clock.machine_us,
             fault=message.fault,
             is_manual=message.is_manual,
-            body=record.body if message.alteration is record.alteration else self._format_body(message),
-            alteration=message.alteration,
+            body=record.body if alteration is record.alteration else self._format_body(message),
+            alteration=alteration,
         )
         if state in (MESSAGE_IN_FLIGHT, MESSAGE_HELD):
             self._undelivered[message.id] = record
@@ -151,4 +159,24 @@ class MessageLog:
         return events
 
     def _format_body(self, message: Message) -> str:
-        return raw_body(message)[: self.body_chars_max].decode(errors="ignore")
+        body = raw_body(message)
+        if self.secrets:
+            text = self._hide_altered_secret(body.decode(errors="ignore"), message.alteration)
+            body = mask_passwords(text, self.secrets).encode()
+        return body[: self.body_chars_max].decode(errors="ignore")
+
+    def _mask_alteration(self, alteration: Alteration | None) -> Alteration | None:
+        if alteration is None:
+            return None
+        before = mask_passwords(alteration.before, self.secrets)
+        after = mask_passwords(alteration.after, self.secrets)
+        if before != alteration.before:  # `corrupt` changes only one character of it
+            return Alteration(alteration.path, before, f'"{MASK}"')
+        return alteration if after == alteration.after else Alteration(alteration.path, before, after)
+
+    def _hide_altered_secret(self, body: str, alteration: Alteration | None) -> str:
+        if alteration is None or mask_passwords(alteration.before, self.secrets) == alteration.before:
+            return body
+        start = alteration.after.removesuffix("…")
+        rest = "" if start == alteration.after else _REST_OF_STRING
+        return re.sub(re.escape(start) + rest, f'"{MASK}"', body)

@@ -10,6 +10,7 @@ from pathlib import Path
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, NodeId, is_node_id
 from cluster.text.documents import has_toml_suffix
+from cluster.server_file.passwords import MASK, is_masked_value
 
 DEFAULT_NODES = 5
 PYTHON_NAME = re.compile(r"python[0-9.]*")
@@ -73,6 +74,13 @@ def parse_leader(text: str) -> tuple[str, str]:
     return kind, field
 
 
+def reject_masked_arguments(words: Sequence[str]) -> None:
+    """Raise `UsageError` if an argument still has the mask of a command that faultline has printed."""
+    for word in words:
+        if is_masked_value(word):
+            raise UsageError(f"the argument {word} is masked; replace {MASK} with the real value")
+
+
 def resolve_command(words: list[str]) -> tuple[bytes, ...]:
     """Return the command line of a node. Raise `UsageError` if its program is missing or not executable.
 
@@ -80,6 +88,7 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
     """
     if not words or not words[0]:
         raise UsageError("no program given; for example: faultline own ./node.py -w echo")
+    reject_masked_arguments(words)
     name = words[0]
     if "://" in name and not os.path.exists(name):
         raise UsageError("expected a program, not a URL; for a running server, use `own URL` or Lab(servers=URL)")

@@ -17,10 +17,12 @@ from cluster.server_file.host import switches_user, with_search_path
 from cluster.server_file.model import Allocation, Check, Server, ServerFile
 from cluster.server_file.passwords import mask_passwords
 from cluster.server_file.placeholders import expand_servers
+from cluster.server_file.tokens import mask_arguments
 from cluster.telemetry.event_types.servers import ServerInfo, ServerPort
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.protocol.control import ProblemKind, ServerSetup, adapter_process_name
+from cluster.user_systems.targets import MessageNodes
 
 
 class Program(NamedTuple):
@@ -57,6 +59,7 @@ class Target(NamedTuple):
         servers, checks: Those of the server file, with their placeholders expanded.
         server_infos: The same servers, as telemetry describes them.
         notes: Remarks for the final report.
+        secrets: The values to mask in all output.
     """
 
     description: str
@@ -70,6 +73,7 @@ class Target(NamedTuple):
     server_infos: tuple[ServerInfo, ...] = ()
     notes: tuple[str, ...] = ()
     checks: tuple[Check, ...] = ()
+    secrets: tuple[str, ...] = ()
 
     @property
     def drivers(self) -> list[NodeId]:
@@ -88,8 +92,11 @@ def action_process_name(server: str) -> str:
 def describe_target(options: UserNodeOptions, nodes: Sequence[NodeId], resources: LabResources) -> Target:
     if options.servers is not None:
         return _describe_server_file(options.servers, resources)
+    secrets = MessageNodes(options.command, os.environ).list_secrets()
+    words = mask_arguments([os.fsdecode(word) for word in options.command], secrets)
     return Target(
-        description=shlex.join(argument.decode(errors="replace") for argument in options.command),
+        description=os.fsencode(shlex.join(words)).decode(errors="replace"),
+        secrets=secrets,
         programs={node: Program(node, node, options.command) for node in nodes},
         router_entry_point="cluster.user_systems.router.process:run",
         crash_kind=ProblemKind.VIOLATION,
@@ -134,6 +141,7 @@ def _describe_server_file(file: ServerFile, resources: LabResources) -> Target:
     reason = file.fallback_reason
     return Target(
         description=file.path,
+        secrets=servers[0].masked,
         programs=programs,
         router_entry_point="cluster.user_systems.servers.process:run",
         crash_kind=ProblemKind.CRASH,

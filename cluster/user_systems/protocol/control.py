@@ -32,6 +32,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
         names: The name of each process in messages and log files, by process name.
         servers, checks: Those of the server file, with placeholders such as `{data}` replaced by values.
+        secrets: The values to mask in all output, as bytes because the environment need not be UTF-8.
         volumes_dir: The directory with the servers' volumes, each of which is named after its node.
         proxies: The fields of a proxy `Route` for each proxied port.
     """
@@ -48,6 +49,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     names: dict[str, str] = {}
     servers: tuple[Server, ...] = ()
     checks: tuple[Check, ...] = ()
+    secrets: tuple[bytes, ...] = ()
     volumes_dir: str = ""
     proxies: tuple[tuple[NodeId, str, int, int, str, bool], ...] = ()
 

@@ -12,6 +12,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.text.phrases import shorten
 from cluster.user_systems.protocol.control import FromRouter, Operations, Problem, ProblemKind, Telemetry
 
 _NO_DETAIL = ViolationDetail()
@@ -100,7 +101,7 @@ class Outbox:
         if reported_us is None or self._clock.machine_us - reported_us >= _PROBLEM_INTERVAL_US:
             self._reported_us[key] = self._clock.machine_us
             problem = self._suppressed.pop(key)
-            self.send(replace(problem, text=problem.text[:1_000]))
+            self.send(replace(problem, text=shorten(problem.text, 1_000)))
 
     def take(self) -> list[FromRouter]:
         """Return and clear the queued reports."""

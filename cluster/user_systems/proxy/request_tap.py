@@ -56,7 +56,7 @@ class RequestTap:
         self.silenced: Container[NodeId] = ()
         self._suites = suites
         self._send = send
-        self._aims = Aims(tally, secrets=passwords)
+        self._aims = Aims(tally)
         self._held: dict[int, DecodedConnection] = {}  # by the ID of the `ArmFault`
         self._newest_id = 0
         self._admitted: dict[int, None] = {}  # the IDs of the reported requests, whose outcomes must follow

@@ -13,6 +13,7 @@ Invariants:
 import asyncio
 import gc
 import math
+import os
 import random
 import signal
 import socket
@@ -107,6 +108,7 @@ class Router:
 
     Attributes:
         pids: The process group of each running node.
+        secrets: The values to mask in all output.
     """
 
     def __init__(
@@ -126,9 +128,9 @@ class Router:
         self._listener = listener
         self._supervisor = supervisor
         self._frames = FrameSplitter()
-        passwords = spec.servers[0].masked if spec.servers else ()
+        self.secrets = tuple(map(os.fsdecode, spec.secrets))
         self.stderr_log = StderrLog(
-            Path(spec.log_dir), self.outbox, spec.names, spec.names.keys() - spec.nodes, passwords
+            Path(spec.log_dir), self.outbox, spec.names, spec.names.keys() - spec.nodes, self.secrets
         )
         self._output = OutputReader(self.stderr_log)
         self._usage = UsageMeter()

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.runtime.platform.processes import REPORTS_THREAD_STATES
+from cluster.server_file.passwords import MaskedStream
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.event_types.traffic import NodeTraffic, StdinWritten, TrafficCounted
 from cluster.user_systems.maelstrom.engine import Engine
@@ -47,6 +48,8 @@ class MessageRouter:
         router.stderr_log.take_state_line = self._take_state_line
         router.stderr_log.on_line = self._engine.receive_stderr
         self._network = self._engine.network
+        self._network.log.secrets = router.secrets
+        self._recorded_inputs: dict[NodeId, MaskedStream] = {}
         self._pipes: dict[NodeId, NodePipes] = {}  # of the connected processes
         self._throttled: set[NodeId] = set()  # their stdout is not watched
         self._blocked: set[NodeId] = set()  # their stdin is full, and watched
@@ -119,6 +122,7 @@ class MessageRouter:
 
     def connect(self, pipes: NodePipes) -> None:
         self._pipes[pipes.node] = pipes
+        self._recorded_inputs[pipes.node] = MaskedStream(self._router.secrets)
         self._router.watch_readable(pipes.stdout, partial(self._read_stdout, pipes))
         self._engine.connect(pipes.node, pipes.epoch, pipes.pid)
 
@@ -172,8 +176,8 @@ class MessageRouter:
         inbox = self._network.inboxes[node]
         if data := pipes.write(inbox.buffer, self._clock.lab_us):
             inbox.consume(len(data), self._clock.lab_us)
-            if self._router.spec.records_stdin:
-                self._outbox.emit_later(StdinWritten(self._clock.machine_us, node, pipes.epoch, data))
+            if self._router.spec.records_stdin and (masked := self._recorded_inputs[node].feed(data)):
+                self._outbox.emit_later(StdinWritten(self._clock.machine_us, node, pipes.epoch, masked))
         if inbox.buffer and node not in self._blocked:
             self._blocked.add(node)
             self._router.watch_writable(pipes.stdin, partial(self._write_stdin, pipes))

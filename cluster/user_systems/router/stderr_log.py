@@ -72,7 +72,9 @@ class StderrLog:
         if take_state_line is not None:  # not for the unfinished line of a process that was killed
             lines = [line for line in lines if not take_state_line(node, line)]
         if data:
-            self._partial[node] = partial[: 4 * STDERR_CHARS_MAX if take_state_line is None else 2 * LINE_BYTES_MAX]
+            # Masks shorten a line, so that its event can reach far beyond the start.
+            needs_whole_line = take_state_line is not None or bool(self._passwords)
+            self._partial[node] = partial[: 2 * LINE_BYTES_MAX if needs_whole_line else 4 * STDERR_CHARS_MAX]
         elif partial:
             lines.append(partial)
         if now_us // SECOND != self._second:

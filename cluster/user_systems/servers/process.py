@@ -21,6 +21,7 @@ from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
 from cluster.runtime.platform.packet_drops import supports_packet_drops
 from cluster.runtime.platform.socket_owners import list_listening_ports, list_udp_ports
+from cluster.server_file.tokens import add_parts
 from cluster.telemetry.control import SetRate
 from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import FaultPlanApplied
@@ -97,7 +98,7 @@ class ServerRouter:
             self._send_now,
             self._tally,
             keeps_values=file.keeps_request_values,
-            passwords=spec.servers[0].masked,
+            passwords=add_parts(router.secrets),
             suites=kind_of(file).suites if spec.options.is_cell else (),
         )
         self._proxy = ServerProxy(

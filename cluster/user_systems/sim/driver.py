@@ -28,8 +28,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from msgspec.structs import replace
+
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.limits import describe_full_disk, describe_limit_error
+from cluster.server_file.secret_references import restore_secrets
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
@@ -90,17 +93,19 @@ def run_program(
     """Run a setup. `listener` receives the events and the history, and all output is appended to `outputs`.
 
     `watch` is called after every turn, and may raise `RunStopped`. The events, the history and the outcome have the
-    servers' passwords masked.
+    target's secrets masked.
 
     Raise `UsageError` if the program cannot be simulated, and `EnvironmentFailed` if a node fails to start.
     """
     launcher = apply_params(launcher, setup)
+    secrets = launcher.kind.list_secrets()
+    setup = replace(setup, script=restore_secrets(setup.script, secrets))
     if listener is not None and "role" in dict(launcher.state_options.watches):
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it
     with _keep_interrupt(), TemporaryDirectory(prefix="faultline-sim-", dir=parent) as data_dir:
         redactor = Redactor(
-            launcher.kind.list_passwords(),
+            secrets,
             is_application=launcher.kind.is_application,
             keeps_values=launcher.kind.keeps_request_values,
             request_secrets=() if setup.masks_tokens else launcher.kind.list_tokens(),

@@ -306,6 +306,7 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         rereads_missing=True,
         checks_writes=True,
         masks_tokens=True,
+        keeps_settings=True,
         resolves_names=True,
         follows_requests=True,
     )

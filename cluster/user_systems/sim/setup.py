@@ -164,6 +164,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
             matches patterns as scripts now do. It is also off in older repros.
         resolves_names: Whether servers can be reached by name, and at a `proxy_port`. It is also off in older repros.
         masks_tokens: Whether the shapes of requests lack the file's tokens. The faults of older repros name them.
+        keeps_settings: Whether those shapes keep the values of `{env.NAME}` that are no secrets. Older repros do not.
         keeps_lock_files: Whether a power loss spares the contents of a server's lock files, as with `is_explored`.
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
@@ -194,6 +195,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     resolves_names: bool = False
     follows_requests: bool = False
     masks_tokens: bool = False
+    keeps_settings: bool = False
     keeps_lock_files: bool = False
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()

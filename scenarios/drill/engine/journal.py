@@ -12,6 +12,8 @@ from math import inf
 from msgspec import UNSET
 from msgspec.structs import replace
 
+from cluster.server_file.passwords import mask_sentence
+from cluster.server_file.secret_references import hide_secrets
 from cluster.text.durations import format_minutes
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult, describe_batch
@@ -35,6 +37,7 @@ class Journal:
         batch_began_monotonic_s: When the latest batch started, on the monotonic clock; 0 before the first.
         observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
         host_actor: The actor of the actions that are typed on the host; "" in a solo drill.
+        secrets: The values to mask in every text that is recorded or announced. Only a server drill has any.
         paged: Set once the first alert has fired.
         failed_s: The latest time at which the service was seen to fail, by an alert or by a single request.
         repair_due_s: When the repair crew of a lab drill will have finished.
@@ -55,6 +58,7 @@ class Journal:
         self.remarks: list[Remark] = []
         self.questions: list[Question] = []
         self.host_actor = ""
+        self.secrets: Sequence[str] = ()
         self.paged = asyncio.Event()
         self.failed_s = -inf
         self.repair_due_s = -inf
@@ -119,8 +123,12 @@ class Journal:
         """Return the period and the result of a completed batch."""
         return f"{format_minutes(batch.began_s)} to {format_minutes(batch.ended_s)}: {self._describe(batch)}"
 
+    def mask(self, text: str) -> str:
+        return mask_sentence(text, self.secrets)
+
     def announce(self, text: str) -> None:
         """Send a line of text to every listener."""
+        text = self.mask(text)
         for listener in self.listeners:
             listener(text)
 
@@ -135,12 +143,17 @@ class Journal:
         self.announce(self.progress)
 
     def add_action(self, record: ActionRecord) -> None:
+        if record.action.verb == Verb.DETAIL:  # it is compared with the cause's detail, which is hidden likewise
+            argument = hide_secrets(record.action.argument, self.secrets)
+        else:
+            argument = self.mask(record.action.argument)
+        record = replace(record, action=replace(record.action, argument=argument), result=self.mask(record.result))
         self.actions.append(record)
         self.announce(record.description)
 
     def add_remark(self, kind: str, text: str, actor: str = "") -> None:
         """Record an instructor's remark. Only hints are announced; the rest appear in the debrief."""
-        self.remarks.append(Remark(self.now_s(), kind, text, actor or UNSET))
+        self.remarks.append(Remark(self.now_s(), kind, self.mask(text), actor or UNSET))
         if kind == "hint":
             self.announce(f"HINT  [{actor}] {text}" if actor else f"HINT  {text}")
 
@@ -154,7 +167,7 @@ class Journal:
         The announcement is labeled as a repeat if the same alert fired earlier, with no clean batch since. Otherwise it
         is labeled as a page.
         """
-        self.alerts.append(replace(alert, at_s=self.now_s()))
+        self.alerts.append(replace(alert, at_s=self.now_s(), message=self.mask(alert.message)))
         self.report_failure()
         label = REPEAT_LABEL if is_repeat_alert(self.alerts[-1], self.alerts, self.batches) else "PAGE"
         self.announce(f"{label}  {alert.name}: {alert.message}")

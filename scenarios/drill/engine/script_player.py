@@ -55,4 +55,4 @@ class ScriptPlayer:
         for action in self._unattempted_actions:
             reason = "the drill ended first" if action.batch or self._journal.paged.is_set() else "no alert fired"
             lines.append(f"{format_script_line(action)}: {reason}")
-        return tuple(map(mask_credentials, lines))
+        return tuple(mask_credentials(self._journal.mask(line)) for line in lines)

@@ -89,9 +89,9 @@ class ServerDriver:
         self._pace = pace or Pace(journal)
         self._drill = drill
         self._script = script
-        self._passwords = drill.list_passwords()
         self._batch_s = batch_s
         self._journal = journal
+        journal.secrets = drill.list_passwords()
         self._traffic: Traffic
         if drill.baseline is None:
             self._traffic = OrderTraffic(drill, journal.now_s)
@@ -149,8 +149,8 @@ class ServerDriver:
         lab = self._lab
         self._workbench = bench = Workbench(lab, self._drill, names_silent_commands=self.names_silent_commands)
         self._drill = drill = bench.drill
-        self._passwords = bench.passwords
-        self._commands = CommandLog(bench.folder, self._journal, self._traffic.request_audit, self._passwords)
+        self._journal.secrets = bench.passwords
+        self._commands = CommandLog(bench.folder, self._journal, self._traffic.request_audit, bench.passwords)
         log_dir = bench.folder / "home/logs"
         self._observer = ServerObserver(log_dir, self._commands.report_write_error, drill.request_log)
         connection = Connection(lab, bench, self._observer, self._monitor, self._add_request)
@@ -245,7 +245,7 @@ class ServerDriver:
     @property
     def outcome(self) -> ServerOutcome:
         cause = self._drill.cause
-        mask = partial(mask_passwords, passwords=self._passwords)
+        mask = partial(mask_passwords, passwords=self._journal.secrets)
         alert = cause.alert or next(filter(self._monitor.list_periods, self._incident_alerts), "")
         sent, failed = measurements.count_by_second(self._requests)
         outcome = ServerOutcome(
@@ -416,7 +416,7 @@ class ServerDriver:
         batch = self._journal.current_batch
         if batch is None or self._between_batches is not None:
             return []
-        masked = [mask_credentials(line, self._passwords) for line in lines]
+        masked = [mask_credentials(line, self._journal.secrets) for line in lines]
         added = self._observer.add_shell_output(masked, self._journal.now_s())
         return [LineId(batch.number, line.file, line.number) for line in added]
 

@@ -232,6 +232,7 @@ class Console:
 
     def _resolve_pin(self, action: DrillAction, *, is_scripted: bool) -> tuple[str, str]:
         """Return the target of a `pin` or `unpin`, and the text to record with it."""
+        action = replace(action, argument=self._journal.mask(action.argument))  # as the lines are
         moved = None
         if is_scripted and self.servers is not None:  # a trainee reads the IDs from the current log
             moved = self.servers.find_moved_line(action, dict(self._lines_by_batch()))

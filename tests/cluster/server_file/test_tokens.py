@@ -3,8 +3,8 @@
 import pytest
 
 from cluster.server_file.config import parse_server_file
-from cluster.server_file.placeholders import list_tokens
-from cluster.server_file.tokens import find_tokens, name_strings
+from cluster.server_file.placeholders import list_secrets, list_tokens
+from cluster.server_file.tokens import add_parts, find_tokens, name_strings
 from cluster.user_systems.workloads import WORKLOADS
 
 DB = '[server.db]\nports = ["client"]\n'
@@ -66,3 +66,44 @@ def test_token_is_found_in_a_longer_value_but_never_in_an_address_or_a_script(te
 def test_default_in_the_text_of_a_file_is_a_token():
     text = '[param]\napi_token = \'heron42\'\nsite = "north42"\n[server.a]\nenv.A_TOKEN = "{param.api_token}"'
     assert list(find_tokens(name_strings(text))) == ["heron42"]
+
+
+def read_secrets(value, name="UPSTREAM"):
+    text = f'{PLAIN}env.X = "{{env.{name}}}"'
+    return set(list_secrets(parse_server_file(text, "lab.toml", WORKLOADS, {}, host={f"env.{name}": value})))
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        *("1", "true", "5432", "500ms", "INFO", "READ_COMMITTED", "en_US.UTF-8", "eu-west-1"),
+        *("localhost", "127.0.0.1", "localhost:5432", "http://127.0.0.1:8080/api/v2", "/var/lib/shop"),
+        *("charges", "subscriptions", "order_line_items", "orders_2024", "OrderItems"),
+    ],
+)
+def test_variable_that_reads_like_a_setting_is_no_secret(value):
+    assert read_secrets(value) == set()
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        *("Zq7madeUp41xKp", "hunter2", "correct-horse-battery-staple", "4111-1111-1111-1111", "4242424242"),
+        *("/services/T0A1/Zq7madeUp", "http://127.0.0.1:8080/?key=heron42", "xkqjzhwmvbtrplsd"),
+    ],
+)
+def test_any_other_variable_is_a_secret_whatever_its_name(value):
+    assert read_secrets(value) == {value}
+
+
+def test_password_in_the_url_of_a_variable_is_a_secret_of_its_own():
+    assert "heron42" in read_secrets("postgres://shop:heron42@localhost/shop")
+
+
+def test_home_directory_is_no_secret():
+    assert read_secrets("/home/heron42", "HOME") == set()
+
+
+def test_only_the_telling_parts_of_a_secret_are_added():
+    secret = "sk_production_wJalrXUtnFEMI/4f2a"
+    assert add_parts([secret]) == (secret, "wJalrXUtnFEMI")

@@ -14,7 +14,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.loading import is_server_file
-from cluster.server_file.passwords import MASK, mask_passwords
+from cluster.server_file.passwords import mask_passwords, omit_ordinary
 from cluster.telemetry.specs import SEED_MAX
 from cluster.telemetry.verdict import ExitCode
 from cluster.user_systems.app_cells.runs import Runner
@@ -126,14 +126,12 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
     ctx.with_resource(interrupt_on_termination())
     table_options = _parse_table_options(options)
     params = dict(map(parse_param, options["param"]))
-    for name in (name for name, value in params.items() if MASK in value):  # copied from a suggested command
-        print_error(f"--param {name}: if {MASK} stands for a secret, replace it with the real value", GOOD)
     if not is_server_file(path):
         raise UsageError(f"{path} is not a server file (FILE.toml); for an example, run `faultline examples lab`")
     file = load_servers(path, NO_WORKLOAD, params)
     check_file(file)
-    tokens = kind_of(file).list_tokens()  # a cell's name has them masked
-    table_options = table_options._replace(only=[mask_passwords(pattern, tokens) for pattern in table_options.only])
+    secrets = omit_ordinary(kind_of(file).list_secrets())  # a cell's name has them masked
+    table_options = table_options._replace(only=[mask_passwords(pattern, secrets) for pattern in table_options.only])
     is_real_time = options["real_time"] or _must_use_real_time()
     jobs = _choose_jobs(options, is_real_time=is_real_time)
     engine = create_engine(options["engine"], jobs)

@@ -17,7 +17,7 @@ from cluster.failure_story.diagnosis import HANG
 from cluster.reports.skips import RunWarning
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.model import ServerFile
-from cluster.server_file.passwords import mask_passwords
+from cluster.server_file.passwords import mask_passwords, omit_ordinary
 from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
 from cluster.sim.sweep.engines import Engine
 from cluster.telemetry.events import Event
@@ -114,9 +114,11 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
         text = format_brief_report(report, options["program"], options["log_dir"])
     else:
         text = format_program_report(report, options["program"], options["log_dir"])
+    # The report quotes the user's own command line and script, and perhaps an older repro.
+    secrets = omit_ordinary(program.launcher.kind.list_secrets())
     if repro:
-        text = type(text)(mask_passwords(text, list_stored_tokens(repro, program)))  # a `TerminalText` keeps its colors
-    print(text)
+        secrets += list_stored_tokens(repro, program)
+    print(type(text)(mask_passwords(text, secrets)))  # a `TerminalText` keeps its colors
     return code
 
 
@@ -328,6 +330,8 @@ def _replay(ctx: click.Context, program: Program, repro: ProgramRepro, engine: E
         return _sweep(ctx, program, omit_unlisted_params(repro.plan, program.launcher.servers), seeds, engine)
 
     check_servers(repro, program)
+    if missing := program.list_missing_variables(repro):
+        print_error(f"the stored run also had {join_words(missing)}; set each one that the nodes read", GOOD)
     recorded: list[Event | HistoryLine] = []
     if options["log_dir"]:
         outcome = run_with_logs(program.launcher, repro.setup, options["log_dir"], record_into(recorded))

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import sys
 from contextlib import suppress
 from typing import NamedTuple
@@ -12,6 +13,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.lab.session.driver import LabDriver
 from cluster.lab.session.live import LiveSession
 from cluster.reports.user_node_report import UserNodeReport, derive_user_node_verdict
+from cluster.scripts.results import ScriptResults
 from cluster.telemetry.event_types.traffic import (
     MESSAGE_DELIVERED,
     PHASE_FAILED,
@@ -22,9 +24,11 @@ from cluster.telemetry.event_types.traffic import (
     StderrLogged,
 )
 from cluster.telemetry.events import Event
+from cluster.telemetry.redaction import Redactor
 from cluster.telemetry.specs import SEED_MAX, LabSpec
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.text.plaintext import mask_controls
+from cluster.user_systems.targets import kind_of
 from tui.cli.exits import GOOD, VIOLATION, print_error
 from tui.cli.lab.headless import LAB_STOP_TIMEOUT_S, SCRIPT_RESULTS_TIMEOUT_S, stop_on_signals
 from tui.cli.metrics_option import export_lab_metrics
@@ -101,6 +105,10 @@ async def run_once(spec: LabSpec, steps: Steps, duration_us: Micros, output: Out
     stop_on_signals(interrupt)
     session = await LiveSession.open(spec)
     run = OwnRun(session, steps, output)
+    assert spec.user_nodes is not None
+    kind = kind_of(spec.user_nodes.servers, spec.user_nodes.command, os.environ)
+    redactor = Redactor(kind.list_secrets())
+    run.reporter.script.results = ScriptResults(redactor.redact(list(steps)))  # the lab still gets the real lines
     export_lab_metrics(lambda: run.reporter.view)
     async with asyncio.TaskGroup() as tasks:
         receiver = tasks.create_task(run.receive_events())

@@ -8,8 +8,9 @@ import click
 from cluster.runtime.platform.system import is_x86_64_linux
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_credentials
+from cluster.server_file.tokens import mask_arguments
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
-from cluster.user_systems.targets import Servers
+from cluster.user_systems.targets import MessageNodes, Servers
 from tui.cli.launcher_name import with_launcher_name
 lazy from cluster.user_systems.sim.runtimes.choice import has_shim
 
@@ -24,6 +25,7 @@ def format_sim_command(spec: LabSpec) -> str:
     argv = [os.fsdecode(word) for word in own.command]
     if not has_shim(argv) and not is_x86_64_linux():
         return ""
+    argv = mask_arguments(argv, MessageNodes(argv, os.environ).list_secrets())
     first_option = next((index for index, word in enumerate(argv) if word.startswith("-")), len(argv))
     words = [*argv[:first_option], "-w", own.workload, "-n", str(spec.nodes), *_list_options(own)]
     if first_option < len(argv):

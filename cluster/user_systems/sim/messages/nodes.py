@@ -1,6 +1,6 @@
 """`SimulatedNodes`: connects the nodes' processes to the engine, and gives each node its turns."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -9,6 +9,7 @@ from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import Micros, NodeId
 from cluster.faults.fault_table import FaultTable
+from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import Event, ProcessChanged
 from cluster.user_systems.maelstrom.engine import Engine
@@ -48,7 +49,9 @@ class SimulatedNodes:
         on_turn: Callable[[NodeId, Turn], None],
         log_disk: Callable[[NodeId, Iterable[object]], None],
         report_crash: CrashReporter,
+        secrets: Sequence[str],
     ) -> None:
+        self._secrets = secrets
         self._launcher = launcher
         self._setup = setup
         self._data_dir = data_dir
@@ -114,6 +117,7 @@ class SimulatedNodes:
                 now_us=self._clock.lab_us,
                 watches=self._launcher.state_options.watches,
                 debugger=self._launcher.debugger,
+                secrets=self._secrets,
             )
             self._epochs[node] += 1
             self._stderr_tails[node] = []
@@ -166,7 +170,8 @@ class SimulatedNodes:
         if turn.watched is not None:
             states.read_watches(node, *turn.watched)
         if turn.stderr:
-            turn = replace(turn, stderr=[line for line in turn.stderr if not states.read_line(node, line)])
+            logged = [line for line in turn.stderr if not states.read_line(node, line)]
+            turn = replace(turn, stderr=[mask_passwords(line, self._secrets) for line in logged])
             self._stderr_tails[node] = (self._stderr_tails[node] + turn.stderr)[-_STDERR_TAIL_LINES:]
             for line in turn.stderr:
                 self._engine.receive_stderr(node, line)

@@ -48,6 +48,7 @@ class MessageRun(Run):
         self._engine.network.choose_delay = self._choose_delay
         self._engine.network.log.set_rate_limit(0 if self._listener is None else sys.maxsize)
         self._engine.network.log.body_chars_max = traffic.SIMULATED_BODY_CHARS_MAX
+        self._engine.network.log.secrets = self._secrets
         self._pins = Pins(setup.pins)
         self._loops = LoopDetector(setup.nodes, setup.loop_stop)
         self._overrides = {override.message: override.delay_us for override in setup.overrides}
@@ -69,6 +70,7 @@ class MessageRun(Run):
             self._record_turn,
             self._log_disk,
             self._report_crash,
+            self._secrets,
         )
         self._commands = CommandRunner(
             setup, self._engine, self._nodes, self._checkers, self._events, clock, create_striker

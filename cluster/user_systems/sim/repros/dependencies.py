@@ -4,8 +4,8 @@ Only a change to a *program* file or a parameter can count as a fix. Any file th
 does, such as a library, an interpreter or a shell tool, is a *system* file. A change from one shipped version of a
 file to another is no fix either, even in a copy.
 
-A repro stores no secret. Another password is no fix, but another token can be, as with `idempotency_key`. So a
-parameter with a token also has a checksum.
+A repro masks its secrets, and replacing a masked value is no fix. A parameter with a token has a checksum, by which
+a replay knows whether the file's default is the stored value.
 """
 
 import hashlib
@@ -25,6 +25,7 @@ from cluster.server_file.host import build_search_path
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import MASK, mask_passwords
 from cluster.server_file.placeholders import expand_constants
+from cluster.server_file.secret_references import compute_checksum
 from cluster.user_systems.sim.runtimes.native.build import describe_machine
 from cluster.user_systems.sim.runtimes.native.settings import is_program_code
 from cluster.user_systems.targets import Servers
@@ -55,8 +56,6 @@ _FIRST_SHIPPED = (
     "7bf939bde5bd73f36f4e423fb357d0a1",  # socket_raft.py
     "764fbe8fdb0abc1763da8b3815d240b0",  # socket_raft_adapter.py
 )
-
-_CHECKSUM_BYTES = 2  # enough to notice a change, and too few to single out a token
 
 # The hashes of the files with each base name. Without directories, they can be compared between machines.
 Hashes = dict[str, list[str]]
@@ -108,18 +107,14 @@ def _mask_params(file: ServerFile, secrets: tuple[str, ...]) -> dict[str, str]:
 def _list_checksums(file: ServerFile) -> dict[str, str]:
     masked = list_params(file)
     values = _mask_params(file, Servers(file).list_other_secrets()).items()
-    return {name: _compute_checksum(value) for name, value in values if value != masked[name] and MASK not in value}
-
-
-def _compute_checksum(value: str) -> str:
-    return hashlib.blake2b(value.encode(errors="replace"), digest_size=_CHECKSUM_BYTES).hexdigest()
+    return {name: compute_checksum(value) for name, value in values if value != masked[name] and MASK not in value}
 
 
 def has_param(file: ServerFile, name: str, value: str, stored: Dependencies | None) -> bool:
     """Return whether a parameter of the file has the `value` that a repro stores, as far as that can be told."""
     with_tokens = _mask_params(file, Servers(file).list_other_secrets())[name]
     if stored and name in stored.checksums:
-        return _compute_checksum(with_tokens) == stored.checksums[name]
+        return compute_checksum(with_tokens) == stored.checksums[name]
     return value in (list_params(file)[name], with_tokens)  # an older repro has its tokens
 
 
@@ -171,12 +166,14 @@ def list_program_changes(stored: Dependencies, current: Dependencies) -> list[st
 
 
 def _has_param_changed(stored: Dependencies, current: Dependencies, name: str) -> bool:
-    runs = (stored, current)
-    if name not in stored.params or any(MASK in run.params[name] and name not in run.checksums for run in runs):
+    if name not in stored.params:
         return False
-    if not any(name in run.checksums for run in runs):
-        return stored.params[name] != current.params[name]
-    before, after = (run.checksums.get(name) or _compute_checksum(run.params[name]) for run in runs)
+    before = stored.params[name]
+    after = current.params[name]
+    if MASK in before:
+        return False
+    if MASK in after:  # a token in place of a setting can be a fix, as with `idempotency_key`
+        return name in current.checksums and compute_checksum(before) != current.checksums[name]
     return before != after
 
 

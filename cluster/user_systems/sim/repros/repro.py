@@ -7,8 +7,10 @@ Invariants:
 
 import hashlib
 import os
+import re
 import shlex
 import zlib
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -23,7 +25,8 @@ from cluster.failure_story.diagnosis import Diagnosis
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import MASK, list_spellings, mask_passwords
-from cluster.server_file.tokens import find_tokens
+from cluster.server_file.secret_references import has_hidden_secrets, hide_secrets
+from cluster.server_file.tokens import find_tokens, mask_arguments, name_arguments
 from cluster.sim.repros.repro_format import RECORDING_BYTES_MAX, is_program_repro
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.traffic import (
@@ -58,10 +61,10 @@ from cluster.user_systems.sim.runtimes.base import Runtime
 from cluster.user_systems.sim.servers.files import SERVER_SEEDS, outline_servers
 from cluster.user_systems.sim.servers.variants import apply_params
 from cluster.user_systems.sim.setup import ProgramSetup, check_setup
-from cluster.user_systems.targets import kind_of
+from cluster.user_systems.targets import MessageNodes, kind_of
 
 _FORMAT = "faultline repro 9"
-_NEWEST_FORMAT = "faultline repro 14"
+_NEWEST_FORMAT = "faultline repro 15"
 _ITEMS_PER_FRAME = 64
 
 
@@ -69,6 +72,7 @@ class ProgramIdentity(msgspec.Struct, frozen=True):
     """Describes the program of a run. `hash` covers only the program's main file.
 
     `options` has the `--watch`, `--invariant` and `--param` arguments. Like `command`, they are never run.
+    `variables` has the names of the inherited variables that held a secret, whether or not the nodes read them.
     """
 
     command: str
@@ -77,6 +81,7 @@ class ProgramIdentity(msgspec.Struct, frozen=True):
     runtime_version: str
     shim_version: int
     options: tuple[str, ...] = ()
+    variables: tuple[str, ...] = ()
 
     @property
     def runtime_choice(self) -> str:
@@ -117,14 +122,24 @@ class Program(msgspec.Struct, frozen=True):
 
     def encode_repro(self, repro: ProgramRepro, outcome: ProgramOutcome, items: Sequence[Event | HistoryLine]) -> bytes:
         """Add the run's dependencies and its recorded `items` to a repro, and encode it without secrets."""
-        redact = Redactor(self.launcher.kind.list_secrets(), masks_commands=True).redact
         if repro.plan.exploration:
             # A fix is tested with the failure's settings: first with its seed, and then with as many as led up to it.
             seed = repro.setup.seed
             count = max(SERVER_SEEDS, seed - repro.seeds[0] + 1)
             repro = replace(repro, plan=narrow_plan(repro.plan, seed), seeds=(seed, seed + count - 1))
-        repro = replace(self._add_dependencies(repro, outcome), recording=encode_recording(redact(items)))
-        return encode_program_repro(redact(repro))
+        repro = replace(self._add_dependencies(repro, outcome), recording=encode_recording(items))
+        return encode_program_repro(self._hide_secrets(repro))
+
+    def _hide_secrets(self, repro: ProgramRepro) -> ProgramRepro:
+        secrets = self.launcher.kind.list_secrets()
+        repro = Redactor(secrets).redact(repro)  # a story can quote the script, and an older repro its command
+        plan = replace(repro.plan, script=tuple(hide_secrets(line, secrets) for line in repro.plan.script))
+        setup = replace(repro.setup, script=tuple(hide_secrets(line, secrets) for line in repro.setup.script))
+        return replace(repro, plan=plan, setup=setup)
+
+    def list_missing_variables(self, repro: ProgramRepro) -> list[str]:
+        """Return the secret variables that the stored run has inherited, and that are not set now."""
+        return [name for name in repro.program.variables if not os.environ.get(name)]
 
     def _add_dependencies(self, repro: ProgramRepro, outcome: ProgramOutcome) -> ProgramRepro:
         return replace(repro, imports=hash_imports(self.launcher.runtime, outcome), dependencies=None)
@@ -137,8 +152,8 @@ class Program(msgspec.Struct, frozen=True):
         if current.hash != stored.hash and not is_rebuilt:
             return "the program has changed"
         with suppress(ValueError):  # an edited command may not parse
-            arguments = runtime.list_arguments(shlex.split(stored.command))
-            if arguments != runtime.list_arguments(shlex.split(current.command)):
+            arguments = runtime.list_arguments(mask_arguments(shlex.split(stored.command)))  # an older one is unmasked
+            if _have_arguments_changed(arguments, runtime.list_arguments(shlex.split(current.command))):
                 return "the program's arguments have changed"
         before, after = repro.imports or {}, hash_imports(runtime, outcome)
         # A file that only one run imports proves nothing, because the schedule decides which lazy imports happen. It
@@ -190,8 +205,40 @@ class ServerProgram(Program, frozen=True):
 
 def identify_program(argv: Sequence[str], runtime: Runtime) -> ProgramIdentity:
     content = Path(runtime.program).read_bytes() if runtime.program else b""
-    command = shlex.join(argv).encode(errors="replace").decode()
+    words = mask_arguments(argv, MessageNodes(argv, os.environ).list_secrets())
+    command = shlex.join(words).encode(errors="replace").decode()
     return ProgramIdentity(command, _hash(content), runtime.name, runtime.version, runtime.shim_version)
+
+
+def _have_arguments_changed(stored: Sequence[str], current: Sequence[str]) -> bool:
+    """Return whether the arguments differ in more than a secret, in whose place any value may stand."""
+    if len(stored) != len(current):
+        return True
+    for before, after in zip(stored, current, strict=True):
+        pattern = ".*".join(map(re.escape, before.split(MASK)))
+        if not re.fullmatch(pattern, after, re.DOTALL):
+            return True
+    return False
+
+
+def _check_node_secrets(repro: ProgramRepro, program: Program) -> None:
+    """Raise `UsageError` if a replay lacks a secret that the nodes need. Without it, they may never reach the bug."""
+    missing = []
+    with suppress(ValueError):  # an edited command may not parse
+        given = Counter(name for name, _ in name_arguments(shlex.split(program.identity.command)))
+        stored = list(name_arguments(shlex.split(repro.program.command)))
+        absent = Counter(name for name, _ in stored) - given
+        for name, value in stored:
+            is_repeated = not name and value == MASK  # the value of `--name VALUE`, as a word of its own
+            if MASK in value and name in absent and not is_repeated:
+                missing.append(f"the argument {name or value}")
+    # The shell of the stored run can have had any other secret, such as a CI job's token.
+    variables = program.list_missing_variables(repro)
+    main_file = program.launcher.runtime.program
+    content = Path(main_file).read_bytes() if variables and main_file else b""
+    missing += [f"the environment variable {name}" for name in variables if os.fsencode(name) in content]
+    if missing:
+        raise UsageError(f"a repro stores no secrets, so its replay needs them again; missing: {', '.join(missing)}")
 
 
 def _hash(content: bytes) -> str:
@@ -210,10 +257,11 @@ def hash_imports(runtime: Runtime, outcome: ProgramOutcome) -> dict[str, str]:
 
 
 def check_servers(repro: ProgramRepro, program: Program) -> None:
-    """Raise `UsageError` unless a replay has the repro's servers, if any, and a value for each of its `--param`s."""
+    """Raise `UsageError` unless a replay has the repro's servers, if any, and a value for each `--param` and secret."""
     file = apply_params(program.launcher, repro.setup).servers
     outline = repro.setup.options.servers
     if file is None and outline is None:
+        _check_node_secrets(repro, program)
         return
     if file is None or outline is None:
         noun = kind_of(outline).noun
@@ -293,6 +341,7 @@ def explain_difference(repro: ProgramRepro, program: Program, outcome: ProgramOu
     if current.shim_version != stored.shim_version:
         changes.append("the simulator has changed")
     changes.append(program.find_system_change(repro, outcome))
+    changes += [f"{name} is no longer set" for name in program.list_missing_variables(repro)]
     unrecorded = "an imported file, " if repro.imports is None else ""
     return ", and ".join(filter(None, changes)) or f"{unrecorded}the environment or the repro's setup has changed"
 
@@ -371,7 +420,8 @@ def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
 def encode_program_repro(repro: ProgramRepro) -> bytes:
     """Encode a repro in the current format, even if it was read from an older one."""
     needs_newest = repro.setup.options.servers or repro.setup.numbers_repetitions or repro.setup.is_explored
-    repro = replace(repro, format=_NEWEST_FORMAT if needs_newest else _FORMAT)
+    has_secrets = MASK in repro.program.command or has_hidden_secrets(repro.setup.script)
+    repro = replace(repro, format=_NEWEST_FORMAT if needs_newest or has_secrets else _FORMAT)
     return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
 
 

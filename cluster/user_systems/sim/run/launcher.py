@@ -1,6 +1,7 @@
 """`Launcher`: the inputs of a run that belong to this machine, and so are not in its setup."""
 
 import math
+import os
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
@@ -47,4 +48,4 @@ class Launcher(NamedTuple):
 
     @property
     def kind(self) -> TargetKind:
-        return kind_of(self.servers)
+        return kind_of(self.servers, self.runtime.command, os.environ)

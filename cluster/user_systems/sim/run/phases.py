@@ -32,6 +32,7 @@ from cluster.lab.supervisor.opened_event import build_opened_event
 from cluster.reports.user_node_report import derive_user_node_verdict, list_warnings
 from cluster.scripts.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.server_file.passwords import mask_passwords
+from cluster.server_file.tokens import mask_arguments
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types import traffic
@@ -135,7 +136,7 @@ class Run(ABC):
         self._imports: set[str] = set()
         self._notes: dict[str, str] = {}
         self._dead_threads = DeadThreads()
-        self._passwords = launcher.kind.list_passwords()
+        self._secrets = launcher.kind.list_secrets()
         self._ticks = 0
         self._turns = 0
         self._began_us: Micros = 0
@@ -191,6 +192,7 @@ class Run(ABC):
         setup = self._setup
         opened = build_opened_event(run="sim", seed=setup.seed, nodes=setup.nodes, voters=setup.nodes, policy=Policy())
         runtime = self._launcher.runtime
+        program = os.path.basename(runtime.program) or shlex.join(mask_arguments(runtime.command, self._secrets))
         return replace(
             opened,
             at_us=0,
@@ -199,7 +201,7 @@ class Run(ABC):
             workload=setup.options.workload,
             consistency=setup.options.consistency,
             checks=self._launcher.kind.checks,
-            program=(os.path.basename(runtime.program) or shlex.join(runtime.command))[:LINE_CHARS_MAX],
+            program=program[:LINE_CHARS_MAX],
         )
 
     def _start_nodes(self) -> None:
@@ -299,7 +301,7 @@ class Run(ABC):
         if turn.stderr:
             self._log(node, turn.stderr)
             for line in turn.stderr if node in self._setup.nodes else ():
-                self._dead_threads.feed(now_us, node, mask_passwords(line, self._passwords))
+                self._dead_threads.feed(now_us, node, mask_passwords(line, self._secrets))
         if self._watch is not None:
             self._watch(now_us, node, turn)
 
@@ -324,7 +326,8 @@ class Run(ABC):
         if self._listener is None:
             return
         now_us = self.clock.lab_us
-        if lines := tuple(traffic.StderrLine(now_us, node, text[: self.log_chars_max]) for text in texts):
+        masked = (mask_passwords(text, self._secrets) for text in texts)
+        if lines := tuple(traffic.StderrLine(now_us, node, text[: self.log_chars_max]) for text in masked):
             self._listener(traffic.StderrLogged(now_us, lines))
 
     def _log_disk(self, node: NodeId, entries: Iterable[object]) -> None:
@@ -496,7 +499,8 @@ class Run(ABC):
             code = ""
             if name == NO_CRASHES and self._setup.is_explored:
                 target = self._launcher.kind
-                code = name_crash(check.evidence, target.list_secrets(), is_application=target.is_application)
+                secrets = self._secrets if self._setup.keeps_settings else target.list_old_secrets()
+                code = name_crash(check.evidence, secrets, is_application=target.is_application)
             findings += problems or [Finding(name, code, check.evidence, output=check.output)]
         if violation := revisions.violation:  # last, because a lost write or a stale read also has a wrong revision
             findings.append(Finding(revisions.name, "", violation.status.evidence, violation.witness))

@@ -27,6 +27,7 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import NODES_MAX, Micros
+from cluster.server_file.passwords import mask_passwords
 from cluster.user_systems.programs.crash_logs import DUMP_LINES_MAX
 from cluster.user_systems.programs.options import advise_on_typescript
 from cluster.user_systems.sim.disk.file_times import stamp, stamp_changes
@@ -87,7 +88,9 @@ class NodeProcess:
         busy_limit_s: float = BUSY_LIMIT_S,
         debugger: NodeDebugger | None = None,
         label: str = "",
+        secrets: Sequence[str] = (),
     ) -> None:
+        self._secrets = secrets
         self._label = label or node
         self._debugger = debugger
         self._runtime = runtime
@@ -269,7 +272,8 @@ class NodeProcess:
         self.close()
         assert self._status is not None
         turn = self._take_turn()
-        stderr = list(self._log_tail) if self._runtime.has_network else turn.stderr
+        lines = self._log_tail if self._runtime.has_network else turn.stderr
+        stderr = [mask_passwords(line, self._secrets) for line in lines]
         error = NodeExited(f"{self._label} {self._runtime.describe_exit(self._status, stderr)}", self._node, turn)
         error.status = self._status
         return error

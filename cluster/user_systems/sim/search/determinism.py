@@ -118,9 +118,12 @@ def _describe(seed: int, first: list[Output], second: list[Output], kind: Target
         Counter(_sort_values(each.line) for each in outputs if each[:2] == earliest[:2]) for outputs in (first, second)
     ]
     cause = _ORDER_CAUSE if contents[0] == contents[1] else _VALUE_CAUSE
-    if not kind.has_messages:
+    secrets = kind.list_secrets()
+    if kind.has_messages:
+        one, other = (each and _mask_message(each, secrets) for each in (one, other))
+    else:
         cause = _SERVER_CAUSE
-        one, other = (each and _decode_packet(each, kind.list_secrets()) for each in (one, other))
+        one, other = (each and _decode_packet(each, secrets) for each in (one, other))
     pairs = zip_longest(one.line, other.line) if one and other else ()
     shared_bytes = next((index for index, pair in enumerate(pairs) if pair[0] != pair[1]), 0)
     return Divergence(
@@ -131,6 +134,11 @@ def _describe(seed: int, first: list[Output], second: list[Output], kind: Target
         first=_format_output(one, shared_bytes),
         second=_format_output(other, shared_bytes),
     )
+
+
+def _mask_message(output: Output, secrets: tuple[str, ...]) -> Output:
+    text = mask_passwords(output.line.decode(errors="surrogateescape"), secrets)
+    return output._replace(line=text.encode(errors="surrogateescape"))
 
 
 def _decode_packet(output: Output, secrets: tuple[str, ...]) -> Output:

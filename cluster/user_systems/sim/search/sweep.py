@@ -29,8 +29,11 @@ from cluster.failure_story.diagnosis import UNRECOVERED, VACUOUS
 from cluster.processes.cleaner import temporary_directory
 from cluster.scripts.results import LineResult
 from cluster.server_file.model import ServerFile
+from cluster.server_file.tokens import list_secret_variables
 from cluster.sim.sweep.base import collect_outcomes
 from cluster.sim.sweep.engines import Chunk, Engine, serial_engine
+from cluster.telemetry.redaction import Redactor
+from cluster.user_systems.programs.options import reject_masked_arguments
 from cluster.user_systems.sim.driver import run_program
 from cluster.user_systems.sim.messages.loops import LOOP
 from cluster.user_systems.sim.plan import SweepPlan, choose_setup
@@ -73,12 +76,14 @@ def open_program(
     argv: Sequence[str], state_options: StateOptions = _NO_STATE_OPTIONS, runtime_choice: str = "auto"
 ) -> Iterator[Program]:
     """Find the runtime of a command line. The nodes' data is removed afterwards, even if this process is killed."""
+    reject_masked_arguments(argv)
     with temporary_directory("faultline-sim-") as work_dir:
         runtime = choose_runtime(argv, runtime_choice, work_dir)
         if state_options.watches and not runtime.can_run_python:
             needed = "the Python shim" if runtime_choice == "native" else "a Python program"
             raise UsageError(f"--watch needs {needed}; other programs write faultline-state lines to stderr")
-        identity = replace(identify_program(argv, runtime), options=state_options.list_arguments())
+        variables = tuple(name for name in list_secret_variables(os.environ) if name.isascii())
+        identity = replace(identify_program(argv, runtime), options=state_options.list_arguments(), variables=variables)
         try:
             yield Program(Launcher(runtime, work_dir=work_dir, state_options=state_options), identity)
         finally:
@@ -134,7 +139,8 @@ def sweep_program(
     found, and another once it is saved. No seed starts after `wall_max_s`.
     """
     program = replace(program, launcher=program.launcher._replace(is_in_sweep=True))
-    totals = ProgramTotals(script_results=[LineResult(line) for line in script], activity=f"running seed {seeds[0]}")
+    shown = Redactor(program.launcher.kind.list_secrets()).redact(list(script))
+    totals = ProgramTotals(script_results=[LineResult(line) for line in shown], activity=f"running seed {seeds[0]}")
     totals.known = known
     totals.rerun_budget.search_s = wall_max_s
     search_end_s = time.monotonic() + wall_max_s

@@ -17,7 +17,6 @@ from cluster.commands.targets import CLIENT
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.server_file.model import Server
-from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.user_systems.application.work import WorkTally
 from cluster.user_systems.clients.generator import Generator
@@ -193,7 +192,7 @@ class ServerEngine:
 
     def _handle_adapter_exit(self, server: Server, exited: NodeExited) -> None:
         adapter = self._adapters.pop(server.node)
-        text = mask_passwords(str(exited), server.masked) + trace_error(list(adapter.log_tail)).location
+        text = str(exited) + trace_error(list(adapter.log_tail)).location
         self.exited_adapters.add(server.node)
         if not self.is_formed:
             raise EnvironmentFailed(

@@ -15,7 +15,6 @@ from cluster.faults.fault_table import FaultTable
 from cluster.faults.plan import NodeFault
 from cluster.lab.supervisor.fleet import STOP_GRACE_S
 from cluster.server_file.model import Server
-from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.event_types.traffic import DriverStopped
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import Event, ProcessChanged, UnexpectedExit
@@ -308,13 +307,13 @@ class ServerFleet:
             )
         elif missing := _list_quoted_missing(exited.turn, member.log_tail) or list(exited.turn.missing):
             details += f"; the simulated host lacks {list_first(missing)}"
-        text = mask_passwords(f"{subject}: {exited}{details}", server.masked)
+        text = f"{subject}: {exited}{details}"
         return EnvironmentFailed(text + self.save_log(server.node))
 
     def _handle_exit(self, member: _Member, exited: NodeExited) -> None:
         if self.is_starting:
             raise self._describe_failed_start("a server failed during startup", member, exited)
-        text = mask_passwords(str(exited), member.server.masked)
+        text = str(exited)
         if (error := trace_error(list(member.log_tail), member.server.command)).message in text:
             text += error.location
         split = self._engine.network.wires.describe_recent_split(member.server.node)

@@ -157,6 +157,7 @@ class Programs:
             busy_limit_s=_BUSY_LIMIT_S,
             debugger=self._debugger,
             label=server.name if server else name,
+            secrets=self._passwords,
         )
         host = Host(self._network, machine)
         self._running += (Program(name=name, launch=launch, host=host, ports=ports, clock=clock, on_exit=on_exit),)

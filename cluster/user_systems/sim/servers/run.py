@@ -44,7 +44,7 @@ from cluster.user_systems.sim.servers.verdicts.final_checks import FinalChecks
 from cluster.user_systems.sim.servers.verdicts.obstacles import Obstacles
 from cluster.user_systems.sim.servers.verdicts.recovery import RecoveryProbe
 from cluster.user_systems.sim.setup import parse_lines
-from cluster.user_systems.targets import NO_ROLE_PROBE, kind_of
+from cluster.user_systems.targets import NO_ROLE_PROBE
 
 # For each server and second, on average. Two servers that respond to each other without a pause take 5,000.
 _TURNS_MAX: Final = 20_000
@@ -106,7 +106,6 @@ class ServerRun(Run):
             engine.tally,
             is_old_repro=not setup.follows_requests,
             is_repro_13=not setup.options.has_refined_recovery,
-            secrets=kind_of(file).list_tokens() if setup.masks_tokens else (),
         )
         create_striker = partial(ServerStriker, find_leader=find_current_leader)
         self._commands = CommandRunner(

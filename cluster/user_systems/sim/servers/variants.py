@@ -11,7 +11,7 @@ from cluster.server_file.config import NO_WORKLOAD
 from cluster.server_file.errors import ServerFileError
 from cluster.server_file.loading import require_programs
 from cluster.server_file.model import ServerFile
-from cluster.server_file.placeholders import list_passwords, list_tokens
+from cluster.server_file.placeholders import list_secrets, list_tokens
 from cluster.user_systems.server_spec import load_servers
 from cluster.user_systems.sim.explore.choices import Exploration
 from cluster.user_systems.sim.plan import SweepPlan
@@ -52,7 +52,7 @@ def read_exploration(file: ServerFile, *, varies_workload: bool, varies_servers:
 
 def _list_passwords(file: ServerFile) -> set[str]:
     """A value that the file lists as a choice is hardly a secret, even if it is named like a token."""
-    return set(list_passwords(file)) - set(list_tokens(file))
+    return set(list_secrets(file)) - set(list_tokens(file))
 
 
 def apply_params(launcher: Launcher, setup: ProgramSetup) -> Launcher:

@@ -15,6 +15,7 @@ from cluster.server_file.errors import ServerFileError, quote
 from cluster.server_file.instances import RESERVED_SERVER_NAME
 from cluster.server_file.passwords import mask_sentence
 from cluster.server_file.placeholders import ExpansionBudget
+from cluster.server_file.secret_references import hide_secrets
 from cluster.text.documents import DocumentError, parse_toml
 from cluster.text.input_files import read_text
 from cluster.text.input_limits import SERVER_FILE_BYTES_MAX
@@ -249,6 +250,8 @@ def mask_texts(file: CausesFile, passwords: Sequence[str]) -> CausesFile:
     """Mask the passwords in the texts that the trainee reads. Scripts and commands keep them, since they must run."""
 
     def mask(keys: Sequence[str], text: str) -> str:
+        if keys[0] == "cause" and keys[-1] == "detail":  # answers are compared with it
+            return hide_secrets(text, passwords)
         is_shown = keys[0] == "roles" or (keys[-1] in _SHOWN_KEYS and keys[0] not in ("shell", "vary", "param", "jobs"))
         return mask_sentence(text, passwords) if is_shown else text
 

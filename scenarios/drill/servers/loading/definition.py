@@ -29,7 +29,8 @@ from cluster.server_file.host import build_search_path
 from cluster.server_file.loading import load_server_file
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import list_spellings
-from cluster.server_file.placeholders import list_passwords
+from cluster.server_file.placeholders import list_secrets
+from cluster.server_file.tokens import find_tokens
 from cluster.telemetry.specs import LabSpec, UserNodeOptions
 from cluster.text.documents import has_toml_suffix
 from cluster.user_systems.programs.options import user_python_path
@@ -167,9 +168,9 @@ class ServerDrill(msgspec.Struct, frozen=True):
         return self.lab.user_nodes.servers
 
     def list_passwords(self) -> tuple[str, ...]:
-        """Return the passwords that the server file and `shell.env` declare."""
+        """Return the secrets of the server file and of `shell.env`."""
         variables = (value for name, value in self.file.shell.env.items() if name.lower().endswith("password"))
-        return list_spellings([*list_passwords(self.servers), *variables])
+        return list_spellings([*list_secrets(self.servers), *variables, *find_tokens(self.file.shell.env.items())])
 
 
 def load_server_drill(

@@ -8,8 +8,8 @@ from cluster.commands import model
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.server_file.model import Server
 from cluster.telemetry.event_types.servers import build_server_dialect
-from cluster.user_systems.application.aims import Aims
 from cluster.user_systems.application.patterns import Pattern, Write
+from cluster.user_systems.decoding.connection import ConnectionDecoder
 from tests.cluster.user_systems.application.stage import Stage
 from tests.cluster.user_systems.decoding.conversations import CLIENT, READY, STARTUP, Recorder, decode, pg, post, resp
 
@@ -63,12 +63,23 @@ def test_commit_is_a_whole_word_in_a_repro_of_format_13():
     assert [Pattern("commit").matches_in_repro_13(write) for write in writes] == [False, True]
 
 
-def test_pattern_that_spells_out_a_secret_matches_the_masked_shape():
-    stage = Stage()
-    stage.aims = Aims(stage.tally, secrets=["botHeron"])
-    aim = stage.arm("pause", "POST /botHeron/send")
-    assert stage.aims.find(aim.targets[0], Write.build(["POST /***/send"])) == aim
-    assert stage.aims.find(aim.targets[0], Write.build(["POST /***/read"])) is None
+@pytest.mark.parametrize(
+    ("pattern", "struck"),
+    [
+        ("POST /botHeron/send", ["botHeron"]),
+        ("POST /bot", ["botHeron", "botEgret"]),
+        ("POST /shop", ["shop"]),
+        ("POST /***/send", ["botHeron", "botEgret", "shop"]),
+    ],
+)
+def test_mask_in_a_shape_does_not_change_what_a_pattern_matches(pattern, struck):
+    secrets = ["botHeron", "botEgret", "shop"]
+    writes = {}
+    for secret in secrets:
+        (event,) = ConnectionDecoder(passwords=secrets).feed_client(f"POST /{secret}/send HTTP/1.1\r\n\r\n".encode())
+        writes[secret] = Write.from_requests([event.request], None)
+    assert {write.label for write in writes.values()} == {"POST /***/send"}
+    assert [secret for secret, write in writes.items() if Pattern(pattern).matches(write)] == struck
 
 
 def test_long_paths_have_labels_of_their_own():

@@ -15,7 +15,9 @@ from cluster.core.types import SECOND
 from cluster.faults.fault_table import FaultTable
 from cluster.telemetry.event_types.traffic import Alteration
 from cluster.user_systems.maelstrom.corruption import corrupt
+from cluster.user_systems.maelstrom.message_log import MessageLog
 from cluster.user_systems.protocol.message import parse_line
+from cluster.user_systems.protocol.outbox import Clock
 from tests.cluster.user_systems.maelstrom.harness import Harness
 
 HEADER = {"type": "gossip", "msg_id": 4, "in_reply_to": 6}
@@ -134,3 +136,17 @@ def test_overlapping_faults_combine_and_cover_only_links_between_nodes():
 def test_other_labs_reject_the_command(dialect, error):
     with pytest.raises(UsageError, match=error):
         parse("corrupt n1 5%", dialect)
+
+
+@pytest.mark.parametrize("secret", ["Zq7madeUp", "Zq7madeUp" * 20])
+@pytest.mark.parametrize("seed", range(3))
+def test_record_of_a_corrupted_secret_shows_no_part_of_it(secret, seed):
+    line, alteration = corrupt(line_of(json.dumps({**HEADER, "login": secret})), random.Random(seed))
+    message = parse_line(1, "n0", line)
+    message.alteration = alteration
+    log = MessageLog(Clock())
+    log.secrets = [secret]
+    log.add(message)
+    (record,) = log.take_changes()[0].records
+    assert json.loads(record.body)["login"] == "***"
+    assert "made" not in repr(record)

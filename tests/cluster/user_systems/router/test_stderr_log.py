@@ -40,3 +40,13 @@ def test_rotation_warns_once_it_discards_output(tmp_path, outbox, monkeypatch, r
         log.append("n0", b"line\n", 0)
     outbox.flush_problems(force=True)
     assert len(outbox.take()) == warnings
+
+
+def test_long_line_of_secrets_is_masked_before_it_is_cut(tmp_path, outbox):
+    secret = "Zq7madeUp" * 7
+    log = stderr_log.StderrLog(tmp_path, outbox, passwords=[secret])
+    data = f"{secret} ".encode() * 40 + b"\n"
+    log.append("n0", data[:2_000], 0)
+    log.append("n0", data[2_000:], 0)
+    (event,) = log.take(0)
+    assert [line.text for line in event.lines] == [" ".join(["***"] * 40)]

@@ -3,7 +3,6 @@
 import pytest
 
 from cluster.telemetry.event_types.check_output import CheckOutput, Decline
-from cluster.telemetry.redaction import Redactor
 from cluster.user_systems.servers.check_attempts import build_excerpt, find_decline
 
 
@@ -26,12 +25,9 @@ def test_syntax_error_is_summarized_by_its_error():
 
 def test_secret_is_masked_even_where_its_line_is_cut():
     data = b"\x1b" + b"x" * 292 + b"hunter-2-secret"
-    for excerpt in (
-        build_excerpt(data, ["hunter-2-secret"]),
-        Redactor(["hunter-2-secret"]).redact(build_excerpt(data, ())),
-    ):
-        assert "hunt" not in excerpt.head[0]
-        assert "\x1b" not in excerpt.head[0]
+    excerpt = build_excerpt(data, ["hunter-2-secret"])
+    assert "hunt" not in excerpt.head[0]
+    assert "\x1b" not in excerpt.head[0]
 
 
 @pytest.mark.parametrize(

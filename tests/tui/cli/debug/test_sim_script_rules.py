@@ -78,7 +78,7 @@ def test_older_program_repro_keeps_its_fault_ids(sim):
     script = "every 1s pause n1 100ms\nat 0.5 crash n2\nat 0.6 expect n2 up within 100ms"
     path = Path(sim(script, *ECHO, "--for", "1s", "--no-shrink")["violations"][0]["repro"])
     stored = json.loads(path.read_text())
-    assert stored["format"] == "faultline repro 14"
+    assert stored["format"] == "faultline repro 15"
     assert sim("", "--repro", str(path), ECHO[0])["script"][1]["detail"] == "#3 crash n2"
     del stored["setup"]["numbers_repetitions"], stored["plan"]["numbers_repetitions"]
     path.write_text(json.dumps(stored | {"format": "faultline repro 9"}))

@@ -174,7 +174,7 @@ def test_repro_has_hashes_but_no_secret(repro):
     assert b"--requirepass '***'" in content
     assert b"-secret" not in content
     assert TOKEN.encode() not in content
-    assert stored["format"] == "faultline repro 14"
+    assert stored["format"] == "faultline repro 15"
     assert list(stored["dependencies"]["programs"]) == ["redis-server"]
     assert "libc.so.6" in stored["dependencies"]["system"]
 

@@ -19,6 +19,7 @@ from cluster.commands.targets import CLIENT
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.scripts.schedule import Execution, executed_command
 from cluster.server_file.model import ServerFile
+from cluster.server_file.tokens import add_parts
 from cluster.sim.rng import SeededRng
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS, CrashObserved
@@ -142,7 +143,7 @@ class RequestStriker:
             engine.tally,
             is_recording=report is not None,
             keeps_values=file.keeps_request_values,
-            passwords=self._kind.list_secrets() if setup.masks_tokens else self._kind.list_other_secrets(),
+            passwords=_list_request_secrets(file, setup),
         )
         if file.is_application:
             engine.network.on_connect = self._count_responses
@@ -265,3 +266,12 @@ def _build_command(verb: str, node: NodeId, for_us: Micros, pattern: Pattern) ->
         return model.LoseResponse((node,), after=pattern.format())
     fault_type = model.Pause if verb == "pause" else model.Crash
     return fault_type((node,), for_us=for_us, after=pattern.format())
+
+
+def _list_request_secrets(file: ServerFile, setup: ProgramSetup) -> tuple[str, ...]:
+    """Return what the decoders mask. An older repro's faults name the shapes that its own release has left."""
+    kind = kind_of(file)
+    if setup.keeps_settings:
+        return add_parts(kind.list_secrets())
+    unmasked = () if setup.masks_tokens else kind.list_tokens()
+    return tuple(secret for secret in kind.list_old_secrets() if secret not in unmasked)

@@ -47,13 +47,14 @@ def describe_run(monkeypatch, **params):
 @pytest.mark.parametrize("is_released", [False, True])
 @pytest.mark.parametrize("before", ["heron42", "none"])
 @pytest.mark.parametrize("after", ["heron42", "egret42", "none"])
-def test_token_is_compared_although_it_is_not_stored(monkeypatch, is_released, before, after):
+def test_token_is_not_stored_and_replacing_a_masked_one_is_no_fix(monkeypatch, is_released, before, after):
     _, stored = describe_run(monkeypatch, api_token=before)
     assert "heron" not in repr(stored)
     if is_released:
         stored = dependencies.Dependencies({"api_token": before}, {}, {}, {})
     file, current = describe_run(monkeypatch, api_token=after)
-    assert dependencies.list_program_changes(stored, current) == ["--param api_token"] * (before != after)
+    is_fix = before != after and stored.params["api_token"] != "***"
+    assert dependencies.list_program_changes(stored, current) == (["--param api_token"] if is_fix else [])
     assert dependencies.has_param(file, "api_token", stored.params["api_token"], stored) == (before == after)
 
 

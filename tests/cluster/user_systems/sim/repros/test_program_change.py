@@ -53,3 +53,10 @@ def test_damaged_command_shows_no_change(stored):
 def test_import_counts_if_it_was_edited_or_replaced(current, expected, monkeypatch):
     monkeypatch.setattr(repro, "hash_imports", lambda *_: current)
     assert is_changed("node.py", "node.py", imports={"v1/log.py": "old"}) is expected
+
+
+@pytest.mark.parametrize("stored", ["***", "heron42"])  # an older repro has the value
+@pytest.mark.parametrize("current", ["***", "dummy"])
+def test_another_secret_is_no_change(stored, current):
+    assert not is_changed(f"node.py --api-token={stored} -v", f"node.py --api-token={current} -v")
+    assert is_changed(f"node.py --api-token={stored} -v", f"node.py --api-token={current} -q")
