@@ -176,7 +176,7 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
     whole = _index_long_lines(logs)
     run.logs = [line._replace(text=whole.get(line.text, line.text)) for line in run.logs]
     file = spec.user_nodes.servers if spec.user_nodes else None
-    secrets = kind_of(file).list_secrets()
+    secrets = kind_of(file, spec.user_nodes.command if spec.user_nodes else (), os.environ).list_secrets()
     ctx = click.get_current_context()
     words = remove_options(ctx.meta["arguments"], ("--seed", "--record", "--page", "--test-count", "--script"))
     if file and is_address(ctx.params["program"][0]):  # any part of a URL may be a password
