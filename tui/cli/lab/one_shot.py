@@ -12,8 +12,10 @@ from cluster.commands import model, parse
 from cluster.lab.session.commander import APPLY_TIMEOUT_S, LabCommander
 from cluster.lab.session.driver import READY_TIMEOUT_S
 from cluster.lab.session.live import LiveSession
+from cluster.server_file.passwords import MASK
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.event_types.traffic import PHASE_STARTING
+from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION, print_error
@@ -22,16 +24,25 @@ from tui.cli.exits import GOOD, UNKNOWN, VIOLATION, print_error
 async def run_commands(run_dir: Path, commands: Sequence[str], *, as_json: bool) -> int:
     """Run the commands in order until one does not succeed. Print their results and return the exit code."""
     # With a unique name, the responses to an earlier caller's `every` cannot be taken for ours.
-    session = await LiveSession.attach(run_dir, f"shell-{os.getpid()}")
+    name = f"shell-{os.getpid()}"
+    session = await LiveSession.attach(run_dir, name)
     lab = LabCommander(session)
+    masked_texts: list[str] = []  # only the lab knows its secrets
+
+    def record_masked_text(event: Event) -> None:
+        if isinstance(event, CommandDone) and event.client_name == name and MASK in event.text:
+            masked_texts.append(event.text)
+
+    lab.listeners.append(record_masked_text)
     entries = []
     code = GOOD
     try:
         for text in commands:  # a misspelled `heal` must not leave the fault before it active
             parse(text, lab.view.dialect)
         await _wait_for_start(lab)
-        for text in commands:
-            result = CommandResult(CommandOutcome.NOT_RUN) if code else await _run_command(lab, text)
+        for typed in commands:
+            result = CommandResult(CommandOutcome.NOT_RUN) if code else await _run_command(lab, typed)
+            text = masked_texts.pop() if masked_texts else typed
             entries.append({"text": text, **msgspec.structs.asdict(result)})
             command = "" if result.fault and result.outcome.succeeded else text  # a fault's detail repeats it
             line = ": ".join(filter(None, (result.outcome.replace("_", " "), command, result.detail)))
