@@ -165,7 +165,8 @@ def test_real_time_failure_suggests_a_simulation_that_finds_it(sim, tmp_path):
     report = subprocess.run(command, env=variables, capture_output=True, text=True, check=False).stdout
     arguments = shlex.split(re.search(r"simulate .* sim (.*)", report)[1])
     assert arguments == ["cache.toml", "-w", "lin-kv", "--param=password=***"]
-    assert sim(*arguments, "--for=3s", "--no-shrink")["exit_code"] == 1
+    assert run(["sim", *arguments]) == 2  # until the mask is replaced
+    assert sim(*arguments[:-1], *PASSWORD, "--for=3s", "--no-shrink")["exit_code"] == 1
 
 
 def test_repro_has_hashes_but_no_secret(repro):
