@@ -9,8 +9,8 @@ from pathlib import Path
 
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, NodeId, is_node_id
-from cluster.text.documents import has_toml_suffix
 from cluster.server_file.passwords import MASK, is_masked_value
+from cluster.text.documents import has_toml_suffix
 
 DEFAULT_NODES = 5
 PYTHON_NAME = re.compile(r"python[0-9.]*")

@@ -11,7 +11,6 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import SECOND
 from cluster.server_file.loading import is_server_file
 from cluster.server_file.model import ServerFile
-from cluster.server_file.passwords import MASK
 from cluster.telemetry.event_types.traffic import StderrLine, StderrLogged
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
@@ -47,8 +46,6 @@ def load_server_argument(ctx: click.Context, workload: str | None) -> ServerFile
     if ctx.params["runtime"] == "shim":
         raise UsageError("--runtime shim does not apply to a server file; servers use the native runtime")
     params = dict(map(parse_param, ctx.params["param"]))
-    if ctx.params["repro"] and MASK in params.values():  # copied from a suggested command
-        raise UsageError(f"--param: replace {MASK} with the real value, which a repro does not store")
     file = load_simulated_servers(path, workload, params)
     if arguments:
         raise UsageError(

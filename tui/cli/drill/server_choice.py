@@ -10,7 +10,7 @@ lazy import asyncio
 lazy from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.server_file.passwords import MASK, mask_passwords
+from cluster.server_file.passwords import mask_passwords
 from cluster.text.documents import has_toml_suffix
 from cluster.text.output_files import write_new_file
 from tui.cli.incident.options import print_progress
@@ -126,9 +126,6 @@ def prepare_servers(
 ) -> ServerDrill:
     """Return the drill that `load` chooses. A team's own application runs once before that."""
     setup = Setup(dict(map(parse_param, params)))
-    for name, value in setup.params.items():
-        if value == MASK:  # from a printed command
-            raise UsageError(f"--param: {name} is masked; replace {MASK} with its value")
     if not uses_drivers(source, setup.params):
         return load(setup)
     if before_start is not None:
