@@ -7,7 +7,7 @@ from pathlib import Path
 
 lazy import platformdirs
 
-from cluster.processes.rundir import base_dir, is_utf8
+lazy from cluster.processes.rundir import base_dir, is_utf8
 
 
 def runs_home() -> Path:

@@ -36,8 +36,8 @@ from cluster.runtime.process_tree import become_leader, kill_remaining, signal_t
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 
 _LOG_BYTES_MAX = 1024 * 1024
-# Python imports these on first use of a host name, which would otherwise happen in every child.
-_LAZY_SOCKET_IMPORTS = ("encodings.idna",)
+# Python imports these on first use of a host name, `Path.glob` and `hmac`, which would otherwise delay every child.
+_LAZY_STANDARD_IMPORTS = ("encodings.idna", "glob", "_sha2")
 _CHILD_SETUP_TIMEOUT_MS = 1_000
 # How often to check whether another process has resumed a stopped child, on systems that send no SIGCHLD for that.
 _CONTINUE_POLL_MS = 20
@@ -153,7 +153,7 @@ def _run_zygote(channel: socket.socket, preloads: tuple[str, ...], log_path: str
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     gc.disable()
-    for module in (*preloads, *_LAZY_SOCKET_IMPORTS):
+    for module in (*preloads, *_LAZY_STANDARD_IMPORTS):
         _preload(module)
     # Keep the preloaded objects shared: a child's garbage collector would otherwise touch, and so copy, their pages.
     gc.freeze()

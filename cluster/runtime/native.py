@@ -8,14 +8,15 @@ Invariants:
   Python version disables all of them.
 """
 
-import hashlib
 import importlib.util
 import os
 import sys
+import zlib
 from collections.abc import Mapping, Sequence
 from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec
 from pathlib import Path
 from typing import Final
+lazy import hashlib
 
 # The state machines, the simulator and the checker. A compiled module must not define msgspec structs, which mypyc does
 # not support, and classes must not inherit between compiled and interpreted modules in either direction.
@@ -103,7 +104,7 @@ def build_directory() -> Path:
     switch = os.environ.get(ENV_VAR, "1")
     if switch not in ("0", "1", ""):
         return Path(switch)
-    checkout = hashlib.blake2b(os.fsencode(ROOT), digest_size=6).hexdigest()
+    checkout = f"{zlib.crc32(os.fsencode(ROOT)):08x}"  # every start needs this, and `hashlib` is slow to import
     return Path(sys.prefix) / "faultline-native" / checkout
 
 

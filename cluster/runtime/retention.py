@@ -10,17 +10,17 @@ Invariants:
 import fcntl
 import os
 import re
-import shutil
 import stat
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass
 from pathlib import Path
+lazy import shutil
+
+import msgspec
 
 
-@dataclass
-class _Quota:
+class _Quota(msgspec.Struct):
     count: int = 0
     size_bytes: int = 0
 

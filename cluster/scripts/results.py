@@ -18,9 +18,9 @@ from cluster.commands import display_command, model
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND, Micros
 from cluster.scripts.schedule import executed_command, fault_duration_us
-from cluster.server_file.secret_references import is_hidden_form
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import CommandDone, Event
+lazy from cluster.server_file.secret_references import is_hidden_form
 
 VALUES_MAX = 20  # the most distinct values that are counted for a repeated `get`
 RENUMBERED_NOTE = "renumbered"  # a `heal ID` has ended another fault than in a lab, which can explain a failure

@@ -26,13 +26,13 @@ from cluster.core.raft.messages import EntryKind, Snapshot
 from cluster.core.types import NODES_MAX, NodeId, is_node_id, sorted_by_number
 from cluster.lab.supervisor import committed
 from cluster.lab.supervisor.profiles import DEFAULT_NODES, nodes_of, voters_of
-from cluster.runtime.retention import remove
 from cluster.storage import segment_files, snapshot_files, wal_replay
 from cluster.telemetry.specs import LabSpec
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
 from cluster.text.output_files import replacing
 from cluster.text.phrases import format_count
+lazy from cluster.runtime.retention import remove
 
 VERSION = 1
 _MEMBERSHIP_FILE_NAME = "group.json"
