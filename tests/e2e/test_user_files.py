@@ -17,7 +17,7 @@ import pytest
 
 from cluster.debugger.debug_commands import EXPORT_FORMATS
 from cluster.text.output_marks import LOG_HEADER
-from scenarios.records.retention import KEPT_MAX
+from scenarios.verdict.retention import KEPT_MAX
 from tests.e2e.cli_process import ROOT
 from tests.programs import needs
 from tui.cli import COMMAND_MODULES, run
