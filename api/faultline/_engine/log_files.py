@@ -15,9 +15,8 @@ def claim_logs(spec: LabSpec, directory: Path) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     logs = [directory / f"{name}.log" for name in _list_process_names(spec)]
     for log in logs:
-        rotated = log.with_suffix(".log.1")
-        # A rotation moves the mark to NAME.log.1, and replaces that file.
-        check_output("log_dir", str(rotated if _has_content(rotated) else log), OutputKind.LOG)
+        check_output("log_dir", str(log), OutputKind.LOG)
+        check_output("log_dir", f"{log}.1", OutputKind.LOG)  # a rotation replaces it
     for log in logs:
         if not _has_content(log):
             write_output(log, LOG_HEADER)

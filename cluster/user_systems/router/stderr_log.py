@@ -13,6 +13,9 @@ from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.server_file.passwords import MaskedStream, mask_passwords
 from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
+from cluster.text.input_files import starts_with
+from cluster.text.output_files import PRIVATE_MODE, write_new_file
+from cluster.text.output_marks import LOG_HEADER
 from cluster.user_systems.protocol.control import ProblemKind
 from cluster.user_systems.protocol.outbox import Outbox
 from cluster.user_systems.router.pipes import count_reads, read_available
@@ -104,7 +107,10 @@ class StderrLog:
             rotated = self._directory / f"{name}.log.1"
             if rotated.exists():
                 self._report_truncation(node, f"its start was discarded after {2 * LOG_BYTES_MAX >> 20} MiB")
-            os.replace(self._directory / f"{name}.log", rotated)
+            current = self._directory / f"{name}.log"
+            current.replace(rotated)
+            if starts_with(rotated, LOG_HEADER):  # by this mark, a later lab knows that it may append
+                write_new_file(current, LOG_HEADER, PRIVATE_MODE)
 
     def _report_truncation(self, node: NodeId, cause: str) -> None:
         if node not in self._truncated:

@@ -5,6 +5,7 @@ import os
 import pytest
 
 from cluster.reports.user_node_report import list_warnings
+from cluster.text.output_marks import LOG_HEADER
 from cluster.user_systems.protocol.outbox import Clock, Outbox
 from cluster.user_systems.router import stderr_log
 from tests.cluster.user_systems.checking.test_checkers import Run
@@ -40,6 +41,16 @@ def test_rotation_warns_once_it_discards_output(tmp_path, outbox, monkeypatch, r
         log.append("n0", b"line\n", 0)
     outbox.flush_problems(force=True)
     assert len(outbox.take()) == warnings
+
+
+def test_rotated_logs_keep_their_mark(tmp_path, outbox, monkeypatch):
+    monkeypatch.setattr(stderr_log, "LOG_BYTES_MAX", len(LOG_HEADER))
+    (tmp_path / "n0.log").write_bytes(LOG_HEADER)
+    log = stderr_log.StderrLog(tmp_path, outbox)
+    for line in (b"first\n", b"second\n"):
+        log.append("n0", line, 0)
+    assert (tmp_path / "n0.log.1").read_bytes() == LOG_HEADER + b"second\n"
+    assert (tmp_path / "n0.log").read_bytes() == LOG_HEADER
 
 
 def test_long_line_of_secrets_is_masked_before_it_is_cut(tmp_path, outbox):
