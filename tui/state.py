@@ -145,6 +145,7 @@ class UiState(msgspec.Struct, frozen=True):
         waiting: The title bar's label for background work that waits for the user, or "".
         is_new_user: Whether the user has never sent a command.
         history: The command history, oldest first.
+        secrets: The values that are hidden when the user types them, and that stay out of the saved history.
         tabs: The tabs in the title bar.
         records: One `ModeState` for each mode whose state has been changed. Read them with `mode_state`.
     """
@@ -172,6 +173,7 @@ class UiState(msgspec.Struct, frozen=True):
     waiting: str = ""
     is_new_user: bool = False
     history: tuple[str, ...] = ()
+    secrets: tuple[str, ...] = ()
     tabs: tuple[Tab, ...] = ()
     records: tuple[ModeState, ...] = ()
 

@@ -128,6 +128,9 @@ def load_servers(path: str | Sequence[str], workload: str | None, params: Mappin
         if is_masked_value(str(value)):
             raise UsageError(f"--param: {name} is masked; replace {MASK} with its value")
     file = _select_workload(load_server_file(path, WORKLOADS, params), workload)
+    for name, value in file.variables.items():
+        if is_masked_value(value):
+            raise UsageError(f"the environment variable {name} is masked; replace {MASK} with its value")
     return replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
 
 

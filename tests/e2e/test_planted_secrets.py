@@ -305,3 +305,8 @@ def test_masked_repro_of_nodes_replays_with_its_secrets_and_names_the_missing_on
     del user.variables["BILLING_API_TOKEN"]
     refusal = " ".join(user.run(*replay, codes=(2,)).split())
     assert "the argument --api-token, the argument --secret, the environment variable BILLING_API_TOKEN" in refusal
+
+
+def test_mask_in_a_variable_is_rejected(user):
+    user.variables["SHOP_TOKEN"] = "***"
+    assert "variable SHOP_TOKEN is masked" in user.run("own", *SERVERS, "--headless", codes=(2,))

@@ -32,6 +32,7 @@ from tui.state import UiState
 lazy from tui.app import FaultlineApp
 lazy from tui.cli.menu.entries import list_menu_entries  # imports every catalog
 lazy from tui.shell.config import load_config, save_history
+lazy from tui.shell.typed_secrets import hide_typed
 lazy from tui.terminal.driver import TerminalOutputDriver
 
 if TYPE_CHECKING:
@@ -90,6 +91,10 @@ def _load_menu() -> Iterator[MenuEntry]:
     yield from list_menu_entries()
 
 
+def _list_public_history(ui: UiState) -> list[str]:
+    return [line for line in ui.history if hide_typed(line, ui.secrets) == line]
+
+
 async def run_app(
     app: FaultlineApp,
     session: Session,
@@ -125,7 +130,7 @@ async def run_app(
                 await on_quit()
         finally:
             script_task.cancel()
-            save_history(state_home(), saved_history, app.store.ui.history)
+            save_history(state_home(), saved_history, _list_public_history(app.store.ui))
             await app.context.close()
             await session.close()
     for warning in app.errors:

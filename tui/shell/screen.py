@@ -24,6 +24,7 @@ from tui.shell.mode import View
 from tui.shell.painting.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.painting.painter import Painter, Pane
 from tui.shell.painting.toasts import Toast, draw_toasts, measure_status_room, share_status_row
+from tui.shell.typed_secrets import hide_in_prompt
 from tui.state import ModeView, Row, Span, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.borders import fill_to_width
@@ -256,7 +257,8 @@ class ModeScreen(CompleteFrames):
         status = self._find_widget("status")
         toast_rows = draw_toasts(self.toasts, self.size.width)
         if ui.prompt is not None:
-            rows = prompt_rows(ui.prompt, narrator.content_width, narrator.content_height + 1)
+            prompt = hide_in_prompt(ui.prompt, ui.secrets)
+            rows = prompt_rows(prompt, narrator.content_width, narrator.content_height + 1)
             rows += [()] * (narrator.content_height + 1 - len(rows))
             changed += narrator.show(rows[:-1]) + status.show(rows[-1:] + toast_rows)
         else:

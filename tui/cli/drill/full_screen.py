@@ -10,6 +10,7 @@ from tui.cli.drill.output import is_terminal_lost
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home
 lazy from cluster.lab.session.idle import IdleSession
+lazy from cluster.server_file.passwords import omit_ordinary
 lazy from cluster.telemetry.view import EMPTY
 lazy from scenarios.drill.engine.resumable import list_resumable
 lazy from tui.app import DashboardOptions, FaultlineApp
@@ -34,7 +35,8 @@ def run_full_screen_drill(options: DrillOptions) -> bool:
     """Run drills in the full-screen console. Return True if a signal or a lost terminal ended the console."""
     require_terminal()
     drill = DrillRun(options)
-    ui = UiState(screen=CONSOLE_SCREEN, has_lab=False, ascii=options.ascii_only)
+    secrets = omit_ordinary(options.servers.list_passwords()) if options.servers else ()
+    ui = UiState(screen=CONSOLE_SCREEN, has_lab=False, ascii=options.ascii_only, secrets=secrets)
     return asyncio.run(_run_app(drill, ui, options.theme))
 
 

@@ -35,7 +35,9 @@ from tui.modes.lab.state import LabState
 from tui.modes.registry import load_modes
 from tui.state import UiState
 lazy from cluster.reports.user_node_report import derive_user_node_verdict
+lazy from cluster.server_file.passwords import omit_ordinary
 lazy from cluster.text.output_files import write_output
+lazy from cluster.user_systems.targets import kind_of
 lazy from tui.app import DashboardOptions
 lazy from tui.cli.lab.summary import format_exit_summary
 lazy from tui.cli.own.final_checks import format_verdict, needs_final_checks, run_final_checks
@@ -106,7 +108,7 @@ async def _start_and_show(
     session = await LiveSession.open(spec)
     if spec.tracing or spec.rolling_trace:
         session.buffer_trace()  # the nodes start before the dashboard does
-    ui = UiState(ascii=ascii_only).with_mode_fields(LabState, recording=bool(spec.record))
+    ui = UiState(ascii=ascii_only, secrets=_list_secrets(spec)).with_mode_fields(LabState, recording=bool(spec.record))
     script = ScriptTracker(script_steps, session.name)
     if session.initial.has_user_nodes:
         await loading
@@ -122,6 +124,12 @@ async def _start_and_show(
     if spec.record:
         print_notice(f"to replay this run: faultline replay {quote_path(spec.record)}")
     return code
+
+
+def _list_secrets(spec: LabSpec) -> tuple[str, ...]:
+    if spec.user_nodes is None:
+        return ()
+    return omit_ordinary(kind_of(spec.user_nodes.servers, spec.user_nodes.command, os.environ).list_secrets())
 
 
 async def _attach_and_show(run_dir: str, observe: bool, theme: str, ascii_only: bool) -> int:
