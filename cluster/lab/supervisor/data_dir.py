@@ -94,13 +94,25 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
 
 def _reject_foreign_files(directory: Path) -> None:
     node_dirs = [path for path in directory.glob("n*") if is_node_id(path.name)]
-    if os.path.exists(directory / _LOCK_FILE_NAME) or any(map(_list_node_files, node_dirs)):
+    if _has_lock_file(directory) or any(map(_list_node_files, node_dirs)):
         return  # a lab has used it, or `recover` has created it
-    for path in (*sorted(node_dirs), directory / _MEMBERSHIP_FILE_NAME, directory / committed.FILE_NAME):
+    names = (_LOCK_FILE_NAME, _MEMBERSHIP_FILE_NAME, committed.FILE_NAME)
+    for path in (*sorted(node_dirs), *(directory / name for name in names)):
         if os.path.lexists(path):
             raise UsageError(
                 f"{path} is not a lab's data, and a lab needs that name: choose a new directory for --data"
             )
+
+
+def _has_lock_file(directory: Path) -> bool:
+    """Return whether the lock file is a lab's. Beside the membership file, it is that even if it is damaged."""
+    lock_file = directory / _LOCK_FILE_NAME
+    if os.path.exists(directory / _MEMBERSHIP_FILE_NAME):
+        return os.path.exists(lock_file)
+    try:
+        return re.fullmatch(rb"\d*\n?", read_file(lock_file, STATE_BYTES_MAX)) is not None
+    except OSError:
+        return False
 
 
 def _list_node_files(node_dir: Path) -> list[Path]:

@@ -57,7 +57,7 @@ def test_added_nodes_are_restored_and_the_original_options_still_work(tmp_path: 
         data_dir.apply_stored_membership(asked(tmp_path, 4))
 
 
-@pytest.mark.parametrize("name", ["n1/results.csv", "n2/wal-notes.log", "n3", "group.json", "committed.json"])
+@pytest.mark.parametrize("name", ["n1/results.csv", "n2/wal-notes.log", "n3", "group.json", "committed.json", "opened"])
 def test_directory_with_foreign_files_of_a_labs_names_is_rejected(tmp_path: Path, name: str) -> None:
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text("the only copy")
