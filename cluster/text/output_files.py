@@ -20,11 +20,12 @@ Invariants:
 
 import errno
 import os
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from itertools import count
 from pathlib import Path
-from typing import Final
+from typing import BinaryIO, Final
 lazy import tempfile
 
 from cluster.core.errors import UsageError
@@ -34,7 +35,8 @@ lazy from cluster.text.output_marks import HEAD_BYTES, OutputKind, identify_outp
 
 PRIVATE_MODE: Final = 0o600  # for whatever holds logs or requests
 SHARED_MODE: Final = 0o666  # less the umask; for what is meant to be shared or edited
-_DESCRIPTOR_DIRS: Final = (Path("/dev"), Path("/dev/fd"))
+_DESCRIPTOR_DIR: Final = Path("/dev/fd")
+_STANDARD_DESCRIPTORS: Final = {Path("/dev/stdout"): 1, Path("/dev/stderr"): 2}
 
 
 def check_output(option: str, file: str, kind: OutputKind) -> None:
@@ -116,7 +118,27 @@ def _describe_foreign(path: Path, kind: OutputKind) -> str:
 
 def _is_stream(path: Path) -> bool:
     # /dev/stdout may resolve to a regular file that other processes write to.
-    return path.exists() and (not path.is_file() or path.parent in _DESCRIPTOR_DIRS)
+    return path.exists() and (not path.is_file() or names_descriptor(path))
+
+
+def names_descriptor(path: Path) -> bool:
+    """Return whether a path, such as /dev/stdout, means another file in each process."""
+    return _find_descriptor(path) is not None
+
+
+def _find_descriptor(path: Path) -> int | None:
+    if path.parent == _DESCRIPTOR_DIR and path.name.isdecimal():
+        return int(path.name)
+    return _STANDARD_DESCRIPTORS.get(path)
+
+
+def _open_stream(path: Path) -> BinaryIO:
+    descriptor = _find_descriptor(path)
+    if descriptor is None:
+        return path.open("ab")
+    # Opening a redirected stream again would give it a second position, and a later report would overwrite the output.
+    sys.stdout.flush()
+    return open(descriptor, "wb", closefd=False)
 
 
 def require_writable(file: str) -> None:
@@ -139,7 +161,7 @@ def write_atomically(path: Path, data: bytes, mode: int = PRIVATE_MODE) -> None:
     """Replace any file atomically. A pipe or a device is written to directly instead."""
     with _naming_errors(path):
         if _is_stream(path):
-            with path.open("ab") as stream:
+            with _open_stream(path) as stream:
                 stream.write(data)
             return
         target = path.resolve()

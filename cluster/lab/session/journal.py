@@ -14,6 +14,7 @@ import os
 import stat
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import BinaryIO
 
 import msgspec
@@ -25,7 +26,7 @@ from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_json import to_json_record
 from cluster.telemetry.history.history_line import HistoryLine
-from cluster.text.output_files import PRIVATE_MODE
+from cluster.text.output_files import PRIVATE_MODE, names_descriptor
 
 JOURNAL_BYTES_MAX = 1024 * 1024 * 1024
 HISTORY_BYTES_MAX = 512 * 1024 * 1024
@@ -158,6 +159,10 @@ def _close_without_raising(file: BinaryIO | None) -> str:
 
 def check_recording_path(path: str) -> None:
     """Raise `UsageError` if the file is in use or not empty. Call it before starting a lab; the writer checks again."""
+    if names_descriptor(Path(path)):
+        raise UsageError(
+            f"cannot record to {path}, because another process writes the recording; use a file or a named pipe"
+        )
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError:

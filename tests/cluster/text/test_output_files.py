@@ -95,7 +95,8 @@ def test_redirected_standard_output_takes_any_output(capfdbinary):
     os.write(1, b"report\n")
     check_output("--log", "/dev/stdout", OutputKind.LOG)
     write_output("/dev/stdout", LOG)
-    assert capfdbinary.readouterr().out == b"report\n" + LOG
+    os.write(1, b"verdict\n")
+    assert capfdbinary.readouterr().out == b"report\n" + LOG + b"verdict\n"
 
 
 @pytest.mark.exhaustive

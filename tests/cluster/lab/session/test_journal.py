@@ -205,3 +205,9 @@ def test_damaged_turn_report_is_skipped(tmp_path: Path) -> None:
     assert [turns.body[:1] for turns in recording.trace_batches()] == [b"d", b"f"]
     assert "damaged frames skipped: 1" in recording.damage_warning
     recording.close()
+
+
+@pytest.mark.parametrize("path", ["/dev/stdout", "/dev/fd/63"])
+def test_descriptor_of_the_calling_process_is_rejected(path):
+    with pytest.raises(UsageError, match=f"cannot record to {path}, .* use a file or a named pipe"):
+        check_recording_path(path)
