@@ -124,14 +124,18 @@ def build_server_spec(
 
 def load_servers(path: str | Sequence[str], workload: str | None, params: Mapping[str, object] | None) -> ServerFile:
     """Read a server file, and choose its workload and its programs. The arguments are those of `build_server_spec`."""
-    for name, value in (params or {}).items():
-        if is_masked_value(str(value)):
-            raise UsageError(f"--param: {name} is masked; replace {MASK} with its value")
+    reject_masked_params(params or {})
     file = _select_workload(load_server_file(path, WORKLOADS, params), workload)
     for name, value in file.variables.items():
         if is_masked_value(value):
             raise UsageError(f"the environment variable {name} is masked; replace {MASK} with its value")
     return replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
+
+
+def reject_masked_params(params: Mapping[str, object]) -> None:
+    for name, value in params.items():
+        if is_masked_value(str(value)):
+            raise UsageError(f"--param: {name} is masked; replace {MASK} with its value")
 
 
 def count_default_clients(file: ServerFile) -> int:

@@ -15,6 +15,7 @@ from cluster.text.documents import has_toml_suffix
 from cluster.text.output_files import write_new_file
 from tui.cli.incident.options import print_progress
 from tui.cli.user_paths import drills_home
+lazy from cluster.user_systems.server_spec import reject_masked_params
 lazy from scenarios.drill.report.history import load_all
 lazy from scenarios.drill.servers.loading.definition import (
     Setup,
@@ -126,6 +127,7 @@ def prepare_servers(
 ) -> ServerDrill:
     """Return the drill that `load` chooses. A team's own application runs once before that."""
     setup = Setup(dict(map(parse_param, params)))
+    reject_masked_params(setup.params)  # before the first read of the server file, which would use them
     if not uses_drivers(source, setup.params):
         return load(setup)
     if before_start is not None:

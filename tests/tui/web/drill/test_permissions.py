@@ -301,7 +301,8 @@ async def test_host_access_is_detected(drill: SteppedDrill, tmp_path: Path, monk
     await drill.run_to_debrief()
     with recording_host_access() as host_access:
         name = drill.shared.run.write_post_mortem()
-    assert f"open {name}" in host_access
+    assert (tmp_path / name).is_file()
+    assert any(access.startswith("open ") for access in host_access)  # the file gets its name only once it is whole
 
 
 async def test_responder_is_told_who_may_set_the_severity(drill: SteppedDrill) -> None:
