@@ -172,6 +172,7 @@ class FaultlineApp(App[None]):
         self.store.listen(self._quit_handler.poll)
         self.app_resume_signal.subscribe(self, lambda _: self._suspender.resume())
         self.theme_changed_signal.subscribe(self, lambda _: self._apply_theme())
+        self._apply_theme()  # a fast terminal has already reported its background
         await self._show_screen()
         self.run_worker(self._follow_session, name="session", exit_on_error=False)  # type: ignore[arg-type]
         for warning in self._options.config.warnings:

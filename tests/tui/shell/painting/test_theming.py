@@ -13,6 +13,7 @@ from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.config import load_config
 from tui.shell.painting.theming import ThemesScreen
 from tui.state import UiState
+from tui.widgets.themes import PAPER, ThemeStyles
 
 pytestmark = pytest.mark.exhaustive
 
@@ -45,6 +46,14 @@ async def test_theme_follows_the_background_until_one_is_chosen(tmp_path: Path) 
         await choose_theme("home")
         assert app.theme == "paper"
     assert load_config({}, {}, None, tmp_path).of("theme") == "auto"
+
+
+async def test_background_that_is_reported_before_the_first_screen_styles_it() -> None:
+    app = FaultlineApp(FakeSession(), healthy(), UiState(), theme="auto")
+    app.set_terminal_background(True)
+    async with app.run_test() as pilot:
+        await painted(pilot)
+        assert app._theme_styles.base == ThemeStyles(PAPER).base
 
 
 async def test_explicit_theme_ignores_the_background() -> None:
