@@ -27,6 +27,8 @@ class CompleteFrames(Screen[Any]):
     @property
     def panes(self) -> tuple[RowPane, ...]:
         """The screen's panes. They never change after composition, so the query is cached."""
+        if not self.is_mounted:  # an early frame finds only some of them
+            return tuple(self.query(RowPane))
         if not self._panes:
             self._panes = tuple(self.query(RowPane))
         return self._panes

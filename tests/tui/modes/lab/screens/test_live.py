@@ -6,6 +6,7 @@ from tests.tui import sample_views as views
 from tests.tui.running_app import dashboard, painted, text_of, visible
 from tui.modes.lab.panes.live import topology
 from tui.modes.lab.state import LabState
+from tui.widgets.rows import RowPane
 
 
 @pytest.mark.exhaustive
@@ -45,3 +46,17 @@ async def test_opening_the_phi_screen_keeps_the_fault_target():
             await pilot.press(key)
             await painted(pilot)
             assert "target n3" in text_of(app, "status")
+
+
+async def test_frame_during_composition_does_not_hide_the_later_panes(monkeypatch):
+    on_mount = RowPane._on_mount
+    seen = []
+
+    def look_while_mounting(pane, event):
+        seen.append(len(pane.screen.panes))
+        return on_mount(pane, event)
+
+    monkeypatch.setattr(RowPane, "_on_mount", look_while_mounting, raising=False)
+    async with dashboard(size=(80, 24)) as (app, _, _):
+        assert app.screen.panes == tuple(app.screen.query(RowPane))
+        assert min(seen) < len(app.screen.panes)
