@@ -10,12 +10,7 @@ Terms:
   commands, and an *observer* may not.
 """
 
-# Must come first: it installs the finder for the compiled modules of this package.
+# It installs the finder for the compiled modules of this package.
 from cluster.runtime import native  # noqa: F401
 
-# isort: split
-from cluster import compat
-
 __version__ = "0.11.0"
-
-compat.install(__name__)

@@ -12,7 +12,3 @@ Terms:
 
 The built-in incidents are in `incidents`. Start with `catalog`, which loads them, and docs/tutorials/new-incident.md.
 """
-
-from cluster import compat
-
-compat.install(__name__)

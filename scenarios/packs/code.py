@@ -21,7 +21,6 @@ from typing import Any
 
 import msgspec
 
-from cluster.compat.patches import to_current
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.packs.importer import module_file, package_for, qualify_process_module
@@ -179,7 +178,7 @@ def _load_metamorphic_cases(module: ModuleType, spec: IncidentSpec | None) -> tu
         raise PackCodeError(file, line, "METAMORPHIC: expected a tuple of MetamorphicCase objects")
     for case in cases:
         try:
-            msgspec.convert(msgspec.structs.asdict(to_current(case)), MetamorphicCase)
+            msgspec.convert(msgspec.structs.asdict(case), MetamorphicCase)
             if spec is not None:
                 resolve_settings(spec, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
         except (UsageError, msgspec.ValidationError) as error:
@@ -227,4 +226,4 @@ def _validate_oracle_result(result: object) -> OracleResult:
         for field in ("records", "subjects"):
             if isinstance(getattr(violation, field, None), str):
                 raise TypeError(f"violations[{i}].{field}: expected a tuple, not str; write (value,) for one item")
-    return msgspec.convert(msgspec.to_builtins(msgspec.structs.replace(to_current(result), **conditions)), OracleResult)
+    return msgspec.convert(msgspec.to_builtins(msgspec.structs.replace(result, **conditions)), OracleResult)

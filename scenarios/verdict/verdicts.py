@@ -21,7 +21,6 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.compat.patches import to_current
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.runtime.retention import in_use
 from cluster.text.input_files import read_file, read_json
@@ -118,7 +117,7 @@ def _choose_verdict(oracle_result: OracleResult, max_violations: int, error: str
 
 def _summarize_violations(oracle_result: OracleResult) -> ViolationSummary:
     by_rule = dict(Counter(evidence.rule for evidence in oracle_result.violations))
-    shown = tuple(map(to_current, oracle_result.violations[:EVIDENCE_MAX]))
+    shown = tuple(oracle_result.violations[:EVIDENCE_MAX])
     return ViolationSummary(len(oracle_result.violations), by_rule, shown)
 
 
