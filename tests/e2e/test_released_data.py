@@ -153,24 +153,16 @@ def test_released_pack_fails_when_broken_and_passes_when_fixed(release, name, ru
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(
-    ("release", "expected_verbs"),
-    [
-        (SECOND, "take pin diagnose note set over"),
-        (THIRD, "take severity update pin pin diagnose detail set note over"),
-    ],
-    ids=[SECOND.name, THIRD.name],
-)
-def test_released_drill_script_gets_full_score(release, expected_verbs, runtime):
-    script = copied(release / "drill-script.txt", runtime)
+def test_released_drill_script_is_scored_by_the_current_rules(runtime):
+    script = copied(THIRD / "drill-script.txt", runtime)
     arguments = ("stale-lock-holder", "--seed", "7", "--level", "3", "--script", script, "--json")
     done = faultline(runtime, "drill", *arguments, within_s=800, XDG_STATE_HOME=str(runtime / "state"))
     assert done.returncode == 0, done.stderr
     drill = json.loads(done.stdout)
     verbs = [action["deed"]["verb"] for action in drill["log"]["deeds"]]
-    assert verbs == expected_verbs.split()
-    assert drill["score"]["recovered"] is True
-    assert drill["score"]["total"] == 100
+    assert " ".join(verbs) == "take severity update pin pin diagnose detail set note over"
+    assert (drill["score"]["recovered"], drill["log"]["rules"]) == (True, 3)
+    assert {deduction["code"] for deduction in drill["score"]["deductions"]} == {"wrong_severity", "no_answer"}
 
 
 @pytest.mark.slow

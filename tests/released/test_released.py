@@ -930,6 +930,16 @@ def test_saved_drill_is_scored_without_its_incident(sample, heading, batches, pe
     assert [text for text in (heading, batches, *people) if text not in debrief] == []
 
 
+@pytest.mark.parametrize(("sample", "rules"), [(SECOND / "drill-1.json", 1), (THIRD / "drill-3.json", 2)])
+def test_drill_of_earlier_rules_shows_its_stored_score_and_says_so(sample, rules, tmp_path, capsys):
+    assert run(["drills", "--score", "--json", copied(sample, tmp_path)]) == 0
+    output, notices = capsys.readouterr()
+    (drill,) = json.loads(output)["drills"]
+    stored = json.loads(sample.read_text())["score"]
+    assert (drill["score"]["total"], drill["score"]["parts"]) == (stored["total"], stored["parts"])
+    assert f"scoring rules {rules}: its stored score is shown" in notices
+
+
 def test_saved_server_drill_keeps_its_commands_and_data_loss(tmp_path, capsys):
     file = copied(FIFTH / "drill-5.json", tmp_path)
     assert run(["drills", "--score", file]) == 0

@@ -152,13 +152,12 @@ def finished_log() -> DrillLog:
     )
     alerts = (AlertFired(PAGED.name, PAGED.at_s, 10, PAGED.message),)
     rubric = build_rubric(CARD, PLAN.level, EFFECTS)
-    return DrillLog(replace(PLAN, decoys=()), results, actions, alerts, 10, rules_version=2, rubric=rubric)
+    return DrillLog(replace(PLAN, decoys=()), results, actions, alerts, 10, rules_version=3, rubric=rubric)
 
 
 @cache
-def debriefed(rules_version: int = 2) -> DrillView:
-    drill_log = replace(finished_log(), rules_version=rules_version)
-    drill = replace(score_and_save(drill_log, CARD, None, blind=True), at_s=0.0)
+def debriefed() -> DrillView:
+    drill = replace(score_and_save(finished_log(), CARD, None, blind=True), at_s=0.0)
     return replace(RECOVERED, debrief=build_debrief(drill, CARD, EFFECTS))
 
 

@@ -36,7 +36,7 @@ from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.loading.definition import ServerDrill, plan_server_drill
 from scenarios.drill.servers.outcome.measurements import OUTAGE_GAP_S
-from scenarios.drill.trainee.actions import LATEST_RELEASE, SERVER_FAMILY, DrillAction, Verb, is_v1_script
+from scenarios.drill.trainee.actions import LATEST_RELEASE, SERVER_FAMILY, DrillAction, Verb
 from scenarios.drill.trainee.console import Console
 from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
@@ -129,7 +129,6 @@ def create_session(
         rubric = build_rubric(spec, plan.level)
     elif spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
-        requires_faulty_nodes = bool(rubric.detail_question) and not is_v1_script(script)
         # Beside the totals of short batches, those of any full batch would look like a surge of traffic.
         observer = LabObserver(counts_requests=not short_s)
         pace = Pace(journal, is_responsive=is_responsive, short_baseline_batch_s=short_s, quiet_s=QUIET_S)
@@ -140,7 +139,7 @@ def create_session(
             journal,
             observer,
             LabAlertMonitor(),
-            requires_faulty_nodes=requires_faulty_nodes,
+            requires_faulty_nodes=bool(rubric.detail_question),
             pace=pace,
         )
     else:

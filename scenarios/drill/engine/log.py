@@ -94,15 +94,14 @@ class DrillLog(msgspec.Struct, frozen=True):
         unmitigated_violations: The violation count of a batch during the incident, without any mitigation.
         target_multiplier: The factor applied to the rubric's target times. It accounts for the difficulty level and
             for the largest time scale at which the drill ran.
-        rubric: Not used by version 1 of the scoring rules.
+        rules_version: The version of the scoring rules under which the drill ran.
+        rubric: Empty under version 1 of the scoring rules.
         pauses: The periods that do not count towards any response time.
-        is_v1_script: Whether the actions came from a script written for version 1 of the scoring rules. Such a drill
-            loses no points for omitting the commands that version 2 added.
         team: The participants, if several people shared the drill.
         skipped_script_lines: Each line of the script that was rejected or never ran, with the reason.
         questions: The stakeholder's questions.
-        is_v2_script: Whether a script runs under version 2 of the rules, although the log has all that version 3 needs.
         servers: Set only in a server drill.
+        basic_script, is_v2_script: Set only in stored drills of rules 2. Unused, but part of the JSON output.
     """
 
     plan: Plan
@@ -115,7 +114,7 @@ class DrillLog(msgspec.Struct, frozen=True):
     rules_version: int = msgspec.field(default=1, name="rules")
     rubric: Rubric = Rubric()
     pauses: tuple[Pause, ...] = ()
-    is_v1_script: bool = msgspec.field(default=False, name="basic_script")
+    basic_script: bool = False
     team: tuple[Member, ...] | UnsetType = UNSET
     skipped_script_lines: tuple[str, ...] = ()
     questions: tuple[Question, ...] = ()
@@ -148,8 +147,8 @@ class DrillLog(msgspec.Struct, frozen=True):
         return max(0.0, to_s - from_s - paused_s)
 
     def effective_s(self, record: ActionRecord) -> float:
-        """Return when an action took effect. From version 3 of the rules on, a change can wait for the next batch."""
-        if record.outcome != ActionOutcome.DEFERRED or self.rules_version < 3:
+        """Return when an action took effect. A change can wait for the next batch."""
+        if record.outcome != ActionOutcome.DEFERRED:
             return record.effective_s
         return next((batch.began_s for batch in self.batches if batch.began_s >= record.at_s), self.duration_s)
 

@@ -35,12 +35,7 @@ from scenarios.drill.engine.script_player import ScriptPlayer
 from scenarios.drill.engine.state import DrillState
 from scenarios.drill.engine.team import Member, Team
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
-from scenarios.drill.trainee.actions import (
-    DrillAction,
-    Verb,
-    is_v1_script,
-    is_v2_script,
-)
+from scenarios.drill.trainee.actions import DrillAction, Verb
 from scenarios.drill.trainee.console import RERUN_NOTICE, Console
 
 WAIT_POLL_INTERVAL_S = 0.5
@@ -62,8 +57,6 @@ class DrillSession(DrillState):
         are_settings_a_fix: Returns whether the given settings are known to fix the incident. If a batch fails despite
             such settings, the session checks whether the host was short of CPU time.
         was_ended_early: Whether `end_early` cut the drill short.
-        rules_version: The version of the scoring rules: 2 if an earlier release could have run this drill and script,
-            so that the script keeps its score, and otherwise the latest. Change it only before the drill runs.
         instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
 
@@ -80,7 +73,6 @@ class DrillSession(DrillState):
         super().__init__(plan, scale, journal, driver, console, rubric)
         self._player = ScriptPlayer(script, journal, console)
         self._overload_watch = OverloadWatch(self, plan.slug, journal, driver)
-        self.rules_version = 2 if is_v2_script(script) and not plan.cause else CURRENT_RULES_VERSION
         self.interactive = False
         self.load_probes = LoadProbes()
         self.are_settings_a_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
@@ -124,11 +116,9 @@ class DrillSession(DrillState):
         self._end_requested.set()
 
     def restore(self, checkpoint: ClaimedCheckpoint) -> None:
-        """Restore an interrupted drill from its saved state. The batch that was interrupted will run again."""
+        """Continue an interrupted drill under the current rules. The batch that was interrupted will run again."""
         observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
         self._journal.restore(checkpoint.log, self._plan, observations)
-        self.rules_version = checkpoint.log.rules_version
-        self._rubric = checkpoint.log.rubric
         self.pace.is_responsive = checkpoint.resume_state.is_responsive
         if checkpoint.log.members:
             self.team = Team(checkpoint.log.members)
@@ -145,7 +135,6 @@ class DrillSession(DrillState):
         journal = self._journal
         if unmitigated_violations is None:
             unmitigated_violations = max((batch.violations for batch in journal.valid_affected_batches), default=0)
-        is_earlier_script = self.rules_version == 2 and not self.interactive and is_v2_script(self._player.script)
         scale = max([self.scale, *(run.scale for run in journal.batches)])
         return DrillLog(
             plan=self._plan,
@@ -155,14 +144,12 @@ class DrillSession(DrillState):
             unmitigated_violations=unmitigated_violations,
             target_multiplier=LEVELS[self._plan.level].target_multiplier * scale,
             remarks=tuple(journal.remarks),
-            rules_version=self.rules_version,
+            rules_version=CURRENT_RULES_VERSION,
             rubric=self._rubric,
             pauses=journal.pauses,
-            is_v1_script=is_earlier_script and is_v1_script(self._player.script),
             team=self.team.members or UNSET,
             skipped_script_lines=self._player.list_skipped_lines(),
             questions=tuple(journal.questions),
-            is_v2_script=is_earlier_script,
             servers=self.servers.outcome if self.servers is not None else None,
         )
 
@@ -207,7 +194,7 @@ class DrillSession(DrillState):
     def _ask_question(self) -> None:
         """Let the stakeholder ask a question, if the batch that has just ended prompts one."""
         journal = self._journal
-        if self.rules_version < 3 or self._plan.level < QUESTION_LEVEL_MIN:
+        if self._plan.level < QUESTION_LEVEL_MIN:
             return
         if journal.alerts and not journal.batches[-1].invalid:
             batches = [batch for batch in journal.valid_affected_batches if batch.ended_s >= journal.alerts[0].at_s]

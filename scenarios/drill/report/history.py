@@ -48,7 +48,7 @@ def score_and_save(
     `blind` records whether the incident's name was hidden from the trainee. A `stop_reason` marks it as unfinished.
     """
     effects = None if spec.slug == LAB or log.plan.cause else load_effects(None, spec.slug)
-    score = score_drill(log, spec.drill)
+    score = score_drill(log)
     drill = SavedDrill(choose_format(log), time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
     drill = replace(drill, ended=not stop_reason, stop_reason=stop_reason)
     if folder is not None:

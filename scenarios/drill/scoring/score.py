@@ -128,7 +128,7 @@ class Deduction(msgspec.Struct, frozen=True):
 class Assessment(StrEnum):
     """How the score classifies a change to the service. Only the last three cost points."""
 
-    HELPFUL = "helpful"  # part of a fix; under version 2 of the rules, also a stopgap
+    HELPFUL = "helpful"  # part of a fix; in a drill that was scored under rules 2, also a stopgap
     PARTIAL = "partial"  # a stopgap: it reduced the impact, but the batches were still not clean
     ROLLBACK = "rollback"  # undid a release, or one of the trainee's own changes
     REPEATED = "repeated"  # the setting already had this value, or the same change was assessed before

@@ -1,4 +1,4 @@
-"""The response times that earn a trainee full points under version 2 of the drill scoring rules.
+"""The response times that earn a trainee full points.
 
 Times are measured on the scoring clock: the drill's elapsed time, excluding pauses.
 """

@@ -121,23 +121,6 @@ def format_script_line(action: DrillAction) -> str:
     return f"{schedule} {to_display_name(action.verb)} {action.root_cause_id or action.argument}".rstrip()
 
 
-def is_v2_script(script: Sequence[DrillAction]) -> bool:
-    """Return whether a script uses only commands that version 2 of the scoring rules had."""
-    return bool(script) and not any(action.verb in (Verb.ANSWER, Verb.ROLLBACK) for action in script)
-
-
-def is_v1_script(script: Sequence[DrillAction]) -> bool:
-    """Return whether a script uses only commands that version 1 of the scoring rules had.
-
-    Such a script pins only whole files, and never uses `unpin`, `detail`, `severity` or `update`.
-    """
-    return is_v2_script(script) and not any(
-        action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
-        or (action.verb == Verb.PIN and not re.fullmatch(LOG_FILE_PATTERN, action.argument))
-        for action in script
-    )
-
-
 class InvalidAction(UsageError):
     """An invalid command. `column` is the 1-based position of the error in its line."""
 

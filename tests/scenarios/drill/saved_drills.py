@@ -64,14 +64,13 @@ def build_drill(
     log = DrillLog(
         plan, tuple(batches), tuple(actions), alerts, VIOLATIONS, rules_version=CURRENT_RULES_VERSION, rubric=rubric
     )
-    return SavedDrill(FORMAT, at_s, True, log, score_drill(log, spec.drill), True, trainee, spec, effects)
+    return SavedDrill(FORMAT, at_s, True, log, score_drill(log), True, trainee, spec, effects)
 
 
 def with_log(drill: SavedDrill, **fields: object) -> SavedDrill:
     """Replace fields of a drill's log, and score it again."""
-    assert drill.spec is not None
     log = replace(drill.log, **fields)
-    return replace(drill, log=log, score=score_drill(log, drill.spec.drill))
+    return replace(drill, log=log, score=score_drill(log))
 
 
 def _build_batch(number: int, state: str, began_s: float, settings: dict[str, str]) -> BatchResult:

@@ -93,17 +93,14 @@ _SAVE_CAUSES_HELP = (
     "Instead of running a drill on your application, save its generated outages as NAME.causes.toml, to edit and keep."
 )
 # The parameters that do not apply to a server drill.
-_NOT_WITH_SERVERS = ("any_incident", "lab", "role", "rules", "backends", "runs")
+_NOT_WITH_SERVERS = ("any_incident", "lab", "role", "backends", "runs")
 _WITH_SAVE_CAUSES = ("saves_causes", "slug", "servers", "param", "seed")
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
     "shown the incident's name. Without a role, `--join` joins a waiting instructor, or resumes a drill that was "
     "disconnected in the last ten minutes. To resume a drill of your own incident, use `drill PATH --join`."
 )
-_RULES_HELP = (
-    "Version of the scoring rules.  [default: 3; 2 for a script without `answer` and `rollback` on the original cause, "
-    "so that it keeps its score]"
-)
+_RULES_HELP = "Fail unless the scoring rules have this version. Every drill is scored by version 3."
 _PACE_HELP = (
     "A responsive drill shortens the waits for the page and for a recovery. At the fixed pace, batches start at equal "
     "intervals.  [default: responsive; fixed with --script, --batches, or a causes file that does not set `pace`]"
@@ -158,6 +155,11 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     return text if not text or ctx.resilient_parsing or is_server_system(text) else resolve_incident(text)
 
 
+def _check_rules(ctx: click.Context, param: click.Parameter, version: int | None) -> None:
+    if version is not None and version != CURRENT_RULES_VERSION and not ctx.resilient_parsing:
+        raise UsageError(f"--rules {version}: every drill is scored by rules {CURRENT_RULES_VERSION}; omit the option")
+
+
 @click.command("drill", cls=GroupedCommand, groups=_OPTION_GROUPS, epilog=EPILOG)
 @click.argument(
     "slug",
@@ -201,7 +203,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     shell_complete=complete(files=True),
     help="Run timed actions from FILE (- for standard input).",
 )
-@click.option("--rules", type=int, metavar="VERSION", help=_RULES_HELP)
+@click.option("--rules", type=int, metavar="VERSION", expose_value=False, callback=_check_rules, help=_RULES_HELP)
 @click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
 @click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
 @METRICS_OPTION
@@ -226,7 +228,6 @@ def command(
     role: JoinRole | None,
     lines: bool,
     script: str,
-    rules: int | None,
     name: str,
     out: str | None,
     theme: str,
@@ -253,7 +254,6 @@ def command(
         return _open_shell(seed) if shell else _save_causes(slug, servers, choose_seed(seed), param)
     slug, servers = _select_servers(slug, servers)
     blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
-    _check_rules(rules, role)
     resumed = None
     trainee = _normalize_name(name)
     sink = ResultSink(out)
@@ -288,7 +288,7 @@ def command(
     has_chosen = seed is not None or any((slug, servers, family, cause, any_incident, lab, script, runs))
     is_first_drill = not has_chosen and is_newcomer()
     lab = lab or is_first_drill  # a newcomer knows this cluster from the tour
-    if not (has_chosen or is_first_drill or backends or rules is not None):
+    if not (has_chosen or is_first_drill or backends):
         servers = choose_next_system()
     requested_seed = seed
     seed = choose_seed(seed)
@@ -333,7 +333,6 @@ def command(
         theme=theme,
         ascii_only=ascii_only,
         session_context=partial(export_drill_metrics, spec),
-        rules_version=rules,
         servers=server_drill,
         has_short_baseline=is_first_drill,
         is_responsive=(pace or _choose_pace(server_drill, is_timed=bool(script or batches))) == "responsive",
@@ -402,16 +401,6 @@ def _reject_trainee_options(role: JoinRole, *, has_script: bool, has_result: boo
         raise UsageError(f"--name and --out cannot be combined with --join {role}: only a trainee has a result")
     if find_metrics_server() is not None:
         raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
-
-
-def _check_rules(requested: int | None, role: JoinRole | None) -> None:
-    """Raise `UsageError` if `--rules` cannot be followed."""
-    if requested is None:
-        return
-    if not 2 <= requested <= CURRENT_RULES_VERSION:
-        raise UsageError(f"--rules: expected a version from 2 to {CURRENT_RULES_VERSION}, not {requested}")
-    if role is not None:
-        raise UsageError("--rules cannot be combined with --join: the drill that you join has its own rules")
 
 
 def _check_share_options(

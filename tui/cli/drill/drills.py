@@ -26,8 +26,8 @@ lazy from scenarios.drill.report.history import load_all
 lazy from scenarios.drill.report.lasting_changes import find_lasting_changes, format_change_cell
 lazy from scenarios.drill.report.postmortem import render_postmortem, render_timeline
 lazy from scenarios.drill.report.practice import due_times_by_slug, list_due_drills
-lazy from scenarios.drill.report.results import Result, ResultSet, find_spec, read_results, spec_for_reports
-lazy from scenarios.drill.scoring.scorer import score_drill
+lazy from scenarios.drill.report.results import Result, ResultSet, read_results, spec_for_reports
+lazy from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION, score_drill
 lazy from scenarios.drill.servers.progress import summarize_progress
 lazy from tui.cli.drill.comparison import format_comparison, format_csv, list_notes
 lazy from tui.cli.drill.full_screen import show_debrief, supports_full_screen
@@ -59,7 +59,10 @@ _HISTORY_ALIGNMENT = {
     "--due", is_flag=True, help="List up to three incidents that are due for practice, from different families."
 )
 @click.option(
-    "--score", "rescore", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
+    "--score",
+    "rescore",
+    is_flag=True,
+    help="Recompute the scores and print full reports. A drill of earlier scoring rules keeps its stored score.",
 )
 @click.option("--changes", is_flag=True, help="Print all that each server drill left changed, the riskiest first.")
 @click.option("--debrief", is_flag=True, help="Open the debrief screen of the latest drill.")
@@ -197,15 +200,13 @@ def _rescore_and_print(result_set: ResultSet, *, as_json: bool) -> None:
 
 
 def _recompute_score(drill: SavedDrill) -> SavedDrill:
-    """Recompute a drill's score under the version of the scoring rules that it was run with.
-
-    Scoring needs the incident's spec. If the incident is not installed, keep the saved score.
-    """
-    spec = find_spec(drill)
-    if spec is None:
-        print_error(f"{drill.log.plan.slug} is not installed, so its saved score is shown and not recomputed", GOOD)
-        return drill
-    return replace(drill, score=score_drill(drill.log, spec.drill))
+    """Return the drill with a recomputed score. A drill that ran under earlier rules keeps its stored score."""
+    log = drill.log
+    if log.rules_version == CURRENT_RULES_VERSION:
+        return replace(drill, score=score_drill(log))
+    notice = f"{log.plan.slug} ran under scoring rules {log.rules_version}: its stored score is shown, not recomputed"
+    print_error(notice, GOOD)
+    return drill
 
 
 # ---- the user's own drills ------------------------------------------------------------------------------------------

@@ -45,7 +45,6 @@ from scenarios.drill.report.review_model import Review
 from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import Assessment
-from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION, score_under_current_rules
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
@@ -136,8 +135,6 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
     for participant in list_participants(log):
         yield participant.role.value, f"{participant.name}: {participant.activity}"
     yield "drill", f"{describe_plan(log.plan)}, scoring rules {log.rules_version}"
-    if log.is_v2_script and not drill.score.unscored_reason:
-        yield f"--rules {CURRENT_RULES_VERSION}", _describe_current_score(drill)
     if scales := describe_scales(log):
         yield "time scale", scales
     if drill.stop_reason not in ("", ENDED_EARLY, QUIT):
@@ -151,16 +148,6 @@ def _list_incident_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tup
         f"page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"
         f" · {'full ' if has_stopgap else ''}mitigation {'unknown' if is_hidden else _format_delay(times.recover_s)}",
     )
-
-
-def _describe_current_score(drill: SavedDrill) -> str:
-    """Say what the latest rules make of a script that kept its earlier rules, with the deductions that they add."""
-    current = score_under_current_rules(drill.log)
-    known = {deduction.code for deduction in drill.score.deductions}
-    findings = [f"{item.text} (−{item.points:g})" for item in current.deductions if item.code not in known]
-    if current.times.recover_s not in (None, drill.score.times.recover_s):
-        findings.append(f"the mitigation took effect {_format_delay(current.times.recover_s)}")
-    return "; ".join((f"this script keeps its earlier rules; the latest give {current.total} of 100", *findings))
 
 
 def _list_diagnosis_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:

@@ -64,7 +64,6 @@ def run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction
     )
     session.load_probes = LoadProbes(partial(measure_uncapped_scale, spec.scenario.core_share), measure_core_share)
     session.interactive = interactive
-    session.rules_version = options.rules_version or session.rules_version
     if checkpoint is not None:
         session.restore(checkpoint)
         began_s -= checkpoint.log.duration_s

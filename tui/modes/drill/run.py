@@ -89,7 +89,6 @@ class DrillOptions(msgspec.Struct, frozen=True):
         theme: The console's color theme; "" for the configured one.
         session_context: Returns a context manager to enter while the given session runs, such as a metrics exporter.
         team: The participants of a team drill; None for a solo drill.
-        rules_version: The version of the scoring rules, or None for the session's default.
         servers: For a server drill, the definition from which `spec` was built.
         has_short_baseline: Whether a lab drill shortens its baseline even at the fixed pace.
         is_responsive: Whether the drill keeps pace with the trainee; see `scenarios.drill.engine.pace`.
@@ -113,7 +112,6 @@ class DrillOptions(msgspec.Struct, frozen=True):
     ascii_only: bool = False
     session_context: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
     team: Team | None = None
-    rules_version: int | None = None
     servers: ServerDrill | None = None
     has_short_baseline: bool = False
     is_responsive: bool = False
@@ -187,7 +185,6 @@ class DrillRun:
             options.is_responsive,
         )
         session.interactive = True
-        session.rules_version = options.rules_version or session.rules_version
         if options.team is not None:
             session.team = options.team
         session.load_probes = LoadProbes(

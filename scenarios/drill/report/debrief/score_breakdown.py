@@ -10,9 +10,9 @@ from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.recovery import RECOVERY_BATCHES
 from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
+from scenarios.drill.report.response_figures import late_after_s, list_late_batches, target_times_s
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
-from scenarios.drill.scoring.rules.v1 import RECOVERY_TARGET_FACTOR
 from scenarios.drill.scoring.score import (
     ACK_PART,
     DIAGNOSIS_PART,
@@ -25,8 +25,6 @@ from scenarios.drill.scoring.score import (
     Reason,
     Score,
 )
-from scenarios.drill.scoring.scorer import list_late_batches
-from scenarios.drill.scoring.targets import target_times
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec
 
@@ -94,7 +92,7 @@ def _describe_score_part(part: str, saved: SavedDrill, drill_spec: DrillSpec) ->
     log = saved.log
     score = saved.score
     times = score.times
-    ack_target_s, recovery_target_s = _target_times_s(log, drill_spec)
+    ack_target_s, recovery_target_s = target_times_s(log, drill_spec)
     if part == IMPACT_PART:
         return describe_impact(log, score, drill_spec)
     if part == RECOVERY_PART:
@@ -120,15 +118,6 @@ def _describe_score_part(part: str, saved: SavedDrill, drill_spec: DrillSpec) ->
     return "severity and status updates on time"
 
 
-def _target_times_s(log: DrillLog, drill_spec: DrillSpec) -> tuple[float, float]:
-    """Return the target times to acknowledge and to mitigate, under the drill's version of the scoring rules."""
-    if log.rules_version == 1:
-        recovery_s = RECOVERY_TARGET_FACTOR * drill_spec.target_recover_s
-        return drill_spec.target_ack_s * log.target_multiplier, recovery_s * log.target_multiplier
-    targets = target_times(log)
-    return targets.ack_s, targets.recovery_s
-
-
 def _format_time_and_target(event: str, elapsed_s: float | None, target_s: float) -> str:
     return f"never {event}" if elapsed_s is None else f"{event} after {elapsed_s:.0f} s (target {target_s:.0f} s)"
 
@@ -144,10 +133,9 @@ def describe_impact(log: DrillLog, score: Score, drill_spec: DrillSpec) -> str:
     text = meter.describe(impacted) if impacted else "none"
     if not impacted or any(run.affected and run.invalid for run in log.batches):
         text += " in the scored batches"
-    # Version 2 also charges for the ongoing impact of an unrecovered drill, which this sentence would not explain.
+    # From rules 2 on, an unrecovered drill is also charged for its ongoing impact, which this does not explain.
     if impacted and log.alerts and (score.recovered or log.rules_version == 1):
-        ack_target_s, recovery_target_s = _target_times_s(log, drill_spec)
-        target = f"{ack_target_s if log.rules_version == 1 else recovery_target_s:.0f} s after the page"
+        target = f"{late_after_s(log, drill_spec):.0f} s after the page"
         late = [batch for batch in list_late_batches(log, drill_spec) if not batch.clean]
         if not late:
             text += f"; no batch with impact started more than {target}"

@@ -22,9 +22,9 @@ from scenarios.drill.engine.recovery import RECOVERY_BATCHES, clean_streak_start
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.operations import REPAIR
 from scenarios.drill.report.lasting_changes import find_lasting_changes
+from scenarios.drill.report.response_figures import mitigation_time_s
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter, list_unclean_batches
-from scenarios.drill.scoring.scorer import mitigation_time_s
 from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 

@@ -1,4 +1,1 @@
-"""The versions of the scoring rules. A drill is always scored by the version that its log names.
-
-`v1` is self-contained. `stopgaps` and `communication` belong to `v3`, which shares the other modules with `v2`.
-"""
+"""The scoring rules: each module computes the deductions from one part of the score, and `scorer` totals them."""

@@ -1,11 +1,9 @@
-"""Classifies each change that the trainee made to the service, under version 2 of the scoring rules.
+"""Classifies each change that the trainee made to the service.
 
 `Assessment` lists the classes, such as helpful and needless. The decision draws on two sources:
 
 - The drill's `Rubric`, which lists the known fixes and the changes that are known to be helpful, harmful or neutral.
 - The *impact* (violations or unserved requests) in the batches before and after the change.
-
-`scenarios.drill.scoring.scorer` selects the version of the rules for a drill.
 
 Invariant: a change that may have contributed to the recovery is never assessed as needless.
 """

@@ -1,4 +1,4 @@
-"""Scores what the trainee communicated, and when, under version 3 of the scoring rules.
+"""Scores what the trainee communicated, and when.
 
 Invariant: a statement is checked only against what the console had shown when the trainee made it.
 """

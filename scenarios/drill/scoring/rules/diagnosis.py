@@ -1,4 +1,4 @@
-"""Scores the trainee's diagnosis in an on-call drill, under version 2 of the scoring rules.
+"""Scores the trainee's diagnosis in an on-call drill.
 
 Full points need the correct root cause, evidence that supports it, and the correct detail.
 """
@@ -35,7 +35,7 @@ def last_detail_answer(log: DrillLog) -> str:
 
 def list_accepted_details(log: DrillLog) -> tuple[str, ...]:
     """Return the details that are accepted as correct; empty if the drill does not score a detail."""
-    if log.is_v1_script or not log.rubric.detail_question:
+    if not log.rubric.detail_question:
         return ()
     # The detail can differ between batches (runs of the service's workload). Accepting those of all batches would let
     # almost any guess pass. So only these batches count: the first one with a detail, the running and the last
@@ -80,7 +80,7 @@ def diagnosis_deductions(log: DrillLog, max_points: float, pins: Sequence[Assess
         max_points -= DETAIL_POINTS
         yield _detail_deduction(log)
     if not supports_diagnosis(log, pins):
-        is_buried = any(pin.relevant and (log.is_v1_script or LineId.parse(pin.target)) for pin in pins)
+        is_buried = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
         flaw = "too many irrelevant log lines are pinned" if is_buried else "no relevant log line is pinned"
         text = f"correct root cause, but {flaw}"
         yield Deduction(

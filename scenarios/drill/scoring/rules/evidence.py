@@ -1,4 +1,4 @@
-"""Scores the evidence that the trainee collected in a drill, under version 2 of the scoring rules.
+"""Scores the evidence that the trainee collected in a drill.
 
 A pin is relevant if it shows the incident's root cause or impact. The score is based on precision, the share of the
 pins that are relevant. For example, three relevant lines and one irrelevant line earn 75% of the evidence points.
@@ -32,8 +32,6 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
     """Return the share of the evidence points: the precision of the pins, reduced if too few are relevant."""
     if not pins:
         return 0.0
-    if log.is_v1_script:  # it can pin only files
-        return min(sum(pin.relevant for pin in pins), RELEVANT_LINES_COUNTED_MAX) / len(pins)
     relevant = sum(1.0 if LineId.parse(pin.target) else FILE_PIN_WEIGHT for pin in pins if pin.relevant)
     needed = min(RELEVANT_LINES_REQUIRED, _relevant_line_count(log) or RELEVANT_LINES_REQUIRED)
     return min(relevant, RELEVANT_LINES_COUNTED_MAX) / len(pins) * min(1.0, relevant / needed)
@@ -44,9 +42,6 @@ def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
 
     Limiting the irrelevant pins discourages guessing.
     """
-    if log.is_v1_script:
-        # A script for version 1 can pin only files, so a relevant file is enough.
-        return any(pin.relevant for pin in pins) and len(pins) < RELEVANT_LINES_COUNTED_MAX
     has_relevant_line = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
     return has_relevant_line and sum(not pin.relevant for pin in pins) < RELEVANT_LINES_COUNTED_MAX
 
@@ -73,12 +68,7 @@ def evidence_deductions(log: DrillLog, points: float, pins: Sequence[AssessedPin
         yield Deduction(Reason.NO_EVIDENCE, lost, "no evidence pinned", EVIDENCE_PART)
         return
     text = f"relevant pins: {sum(pin.relevant for pin in pins)} of {len(pins)}"
-    target = (
-        f"at most {RELEVANT_LINES_COUNTED_MAX} files"
-        if log.is_v1_script
-        else f"{RELEVANT_LINES_REQUIRED} to {RELEVANT_LINES_COUNTED_MAX} log lines"
-    )
-    text += f" (target: {target}, all relevant)"
+    text += f" (target: {RELEVANT_LINES_REQUIRED} to {RELEVANT_LINES_COUNTED_MAX} log lines, all relevant)"
     yield Deduction(Reason.WEAK_EVIDENCE, lost, text, EVIDENCE_PART)
     if _lacks_cause_evidence(log, pins):
         text = "the pins show only symptoms, and none shows the cause"

@@ -1,4 +1,4 @@
-"""Scores the customer impact of a drill under version 2 of the scoring rules.
+"""Scores the customer impact of a drill.
 
 The trainee has a target time to mitigate, counted from the first page. A batch that starts after that deadline is
 *late*. A batch's *relative impact* is 0 for a healthy service, and 1 if it is as bad as without any mitigation. The
@@ -42,16 +42,13 @@ def relative_impact(log: DrillLog, batch: BatchResult) -> float:
     - The violations, relative to an unmitigated batch. For example, 5 violations instead of 10 give 0.5.
     - The share of the requests that were not served.
 
-    From version 3 of the rules on, side effects weigh less than the incident's own violations.
+    Side effects weigh less than the incident's own violations.
     """
     if batch.truth.alert:  # a probe has no degrees
         return 1.0
-    harm: float = batch.violations
-    unmitigated: float = log.unmitigated_violations
-    if log.rules_version >= 3:
-        first = next((other for other in log.batches if other.affected), batch)
-        harm = weigh_violations(batch.violations, batch.truth.side_effect_count)
-        unmitigated = weigh_violations(log.unmitigated_violations, first.truth.side_effect_count)
+    first = next((other for other in log.batches if other.affected), batch)
+    harm = weigh_violations(batch.violations, batch.truth.side_effect_count)
+    unmitigated = weigh_violations(log.unmitigated_violations, first.truth.side_effect_count)
     return max(min(RELATIVE_IMPACT_MAX, harm / max(1, unmitigated)), batch.unserved_share)
 
 

@@ -1,4 +1,4 @@
-"""Computes a drill's penalties under version 2 of the scoring rules: points subtracted for particular actions."""
+"""Computes a drill's penalties: points subtracted for particular actions."""
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

@@ -1,4 +1,4 @@
-"""The additions to version 3 of the scoring rules for a server drill, which rates outcomes and never commands."""
+"""The additional scoring rules for a server drill, which rates outcomes and never commands."""
 
 from msgspec.structs import replace
 

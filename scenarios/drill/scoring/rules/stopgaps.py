@@ -1,4 +1,4 @@
-"""Finds and credits partial mitigations under version 3 of the scoring rules.
+"""Finds and credits partial mitigations.
 
 A *stopgap* is a change after which the impact is clearly lower, although the batches are not clean. It earns part of
 the impact and recovery points. Its *cost* is what it makes worse: side effects, or requests that are not served.
@@ -47,7 +47,7 @@ class Relief(NamedTuple):
 
 
 def assess_with_stopgaps(log: DrillLog) -> tuple[AssessedChange, ...]:
-    """Assess the changes as version 2 does, and then reassess the stopgaps among them."""
+    """Assess the changes, and then reassess the stopgaps among them."""
     changes = {change.action: change for change in assess_changes(log)}
     groups: dict[int, list[AssessedChange]] = {}  # by the position of the first batch that ran with them
     batches = log.valid_affected_batches

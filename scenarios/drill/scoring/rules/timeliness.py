@@ -1,4 +1,4 @@
-"""Scores how quickly the trainee responded to the page, under version 2 of the scoring rules.
+"""Scores how quickly the trainee responded to the page.
 
 Three parts of the score depend on time:
 
@@ -20,7 +20,6 @@ from scenarios.drill.scoring.rules.diagnosis import is_root_cause_correct
 from scenarios.drill.scoring.rules.impact import response_start_s
 from scenarios.drill.scoring.score import (
     ACK_PART,
-    COMMUNICATION_PART,
     RECOVERY_PART,
     Deduction,
     Reason,
@@ -29,9 +28,6 @@ from scenarios.drill.scoring.score import (
 )
 from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.trainee.actions import Verb
-
-SEVERITY_POINTS = 2  # for setting the severity on time
-UPDATE_POINTS = 3  # for posting status updates often enough
 
 
 def measure_response_times(log: DrillLog) -> ResponseTimes:
@@ -76,27 +72,6 @@ def ack_deductions(log: DrillLog, max_points: float, times: ResponseTimes) -> It
     else:
         target_s = target_times(log).ack_s
         yield late_deduction(Reason.LATE_ACK, ACK_PART, max_points, "acknowledged after", times.acknowledge_s, target_s)
-
-
-def communication_deductions(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
-    """Yield the deductions for setting the severity and posting status updates late, or not at all."""
-    if log.is_v1_script or not log.alerts:
-        return
-    targets = target_times(log)
-    part = COMMUNICATION_PART
-    if times.severity_s is None:
-        yield Deduction(Reason.NO_SEVERITY, SEVERITY_POINTS, "no severity set", part)
-    else:
-        yield late_deduction(
-            Reason.LATE_SEVERITY, part, SEVERITY_POINTS, "severity set after", times.severity_s, targets.severity_s
-        )
-    if times.update_s is None:
-        yield Deduction(Reason.NO_UPDATE, UPDATE_POINTS, "no status update", part)
-    else:
-        gap_s = longest_update_gap_s(log)
-        yield late_deduction(
-            Reason.LATE_UPDATE, part, UPDATE_POINTS, "no status update for", gap_s, targets.update_interval_s
-        )
 
 
 def late_deduction(

@@ -71,14 +71,14 @@ def test_directory_of_results_does_not_reveal_a_resumable_drill(tmp_path: Path) 
         read_results([str(tmp_path)])
 
 
-def test_resumed_drill_of_rules_1_asks_for_no_detail(tmp_path: Path) -> None:
+@pytest.mark.parametrize("version", [1, 2])
+def test_drill_of_earlier_rules_resumes_under_the_current_ones(version: int, tmp_path: Path) -> None:
     lost(tmp_path, interactive_session())
     claimed = claim_checkpoint(tmp_path, 7)
     assert claimed is not None
     session = interactive_session()
-    assert session.detail_question
-    session.restore(replace(claimed, log=replace(claimed.log, rules_version=1, rubric=Rubric())))
-    assert (session.log().rules_version, session.detail_question) == (1, "")
+    session.restore(replace(claimed, log=replace(claimed.log, rules_version=version, rubric=Rubric())))
+    assert (session.log().rules_version, session.log().rubric) == (3, claimed.log.rubric)
 
 
 def test_resumed_team_drill_keeps_its_team(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from scenarios.drill.engine.factory import plan_drill
 from scenarios.drill.report import history, saved_drill
 from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import is_v1_script, parse_action, parse_drill_script
+from scenarios.drill.trainee.actions import parse_action
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import BatchObservation
 from scenarios.records.outcome import AlertFired
@@ -106,24 +106,6 @@ def test_announcements_do_not_reveal_whether_an_answer_is_right() -> None:
     assert announced[-2:] == [text.replace("1", "2") for text in right]
 
 
-@pytest.mark.parametrize(
-    ("text", "is_basic"),
-    [
-        ("ack\npin history/w1\nnote done", True),
-        ("", False),
-        ("pin history/w1 charge", False),
-        ("pin 3:history/w1:1", False),
-        ("sev2", False),
-    ],
-)
-def test_script_is_basic_without_any_newer_command(text: str, is_basic: bool) -> None:
-    script = parse_drill_script(text, "script", SPEC, PLAN.choices)
-    session = FakeSession(SPEC, PLAN, script)
-    assert is_v1_script(script) is session.log().is_v1_script is is_basic
-    session.interactive = True
-    assert not session.log().is_v1_script
-
-
 def test_hold_pauses_the_scoring_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     session = FakeSession(SPEC, PLAN)
     for at_s, hold in ((10.0, True), (20.0, True), (70.0, False), (80.0, False), (90.0, True)):
@@ -164,7 +146,6 @@ def test_saved_drill_is_rescored_from_its_own_contents(tmp_path: Path) -> None:
     saved = history.score_and_save(session.log(), SPEC, tmp_path, blind=False, trainee="Ada")
     (loaded,), errors = history.load_all(tmp_path)
     assert (loaded, loaded.trainee, loaded.spec, loaded.log.rules_version, errors) == (saved, "Ada", SPEC, 3, [])
-    other = load_incident("gossip-storm").spec.drill
-    assert score_drill(loaded.log, other) == saved.score
+    assert score_drill(loaded.log) == saved.score
     assert saved_drill.validate(replace(saved, log=replace(saved.log, rules_version=4)))
     assert saved_drill.validate(replace(saved, log=replace(saved.log, actions=())))

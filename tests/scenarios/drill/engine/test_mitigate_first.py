@@ -115,10 +115,9 @@ def test_restart_between_batches_is_accepted():
     assert "starts as a new process" in record.result
 
 
-async def run_script(text, level=2, cause="", rules=None):
-    plan = replace(plan_drill(SPEC, 7, level, batches=10), cause=cause)
+async def run_script(text, level=2):
+    plan = plan_drill(SPEC, 7, level, batches=10)
     session = FakeSession(SPEC, plan, parse_drill_script(text, "script", SPEC, plan.choices))
-    session.rules_version = rules or session.rules_version
     session.journal.page(AlertFired("Alert", 0, 1, ""))
     return await session.run()
 
@@ -132,21 +131,10 @@ async def test_stakeholder_asks_two_questions_and_accepts_only_answers_that_fit(
     assert "'12' does not fit. Since when" in wrong_form
 
 
-@pytest.mark.parametrize(
-    ("text", "options", "rules", "is_asked"),
-    [
-        ("batch 9 answer yes", {"level": 1}, 3, False),
-        ("batch 9 answer yes", {"rules": 2}, 2, False),
-        ("batch 9 severity 2", {}, 2, False),
-        ("batch 9 ack", {}, 2, False),
-        ("batch 9 ack", {"rules": 3}, 3, True),
-        ("batch 9 severity 2", {"cause": "expired_lock"}, 3, True),
-    ],
-)
-async def test_earlier_script_keeps_its_rules_and_is_asked_no_questions(text, options, rules, is_asked):
-    log = await run_script(text, **options)
-    assert (log.rules_version, bool(log.questions)) == (rules, is_asked)
-    assert log.is_v1_script is (rules == 2 and "ack" in text)
+@pytest.mark.parametrize(("level", "is_asked"), [(1, False), (2, True)])
+async def test_script_without_an_answer_gets_the_rules_and_questions_of_a_person(level, is_asked):
+    log = await run_script("batch 9 ack", level)
+    assert (log.rules_version, bool(log.questions)) == (3, is_asked)
 
 
 @pytest.mark.parametrize("line", ["answer maybe", "answer 1:99", "answer", "rollback", "rollback clock"])

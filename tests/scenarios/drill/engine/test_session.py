@@ -29,7 +29,8 @@ def _own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_right_setting_resolves_the_incident(tmp_path: Path) -> None:
     script = tmp_path / "cure.txt"
     script.write_text(
-        "at 6 ack\nat 7 status\nat 8 pin history/w1\nat 10 diagnose expired_lock\n"
+        "at 6 ack\nat 6 severity 1\nat 6 update Investigating\nat 7 status\nat 8 pin trace/w1 lock lost\n"
+        "at 8 pin history/w1 request sent\nat 10 diagnose expired_lock\nat 10 detail w1\n"
         "at 12 mitigate fencing on\nat 65 resolve\n"
     )
     code, found = faultline("drill", SLUG, "--script", str(script), "--runs", str(tmp_path / "runs"), *OPTIONS)
@@ -38,7 +39,8 @@ def test_right_setting_resolves_the_incident(tmp_path: Path) -> None:
     assert score["total"] >= 85
     assert score["harm"]["share"] <= 0.1
     assert [alert["name"] for alert in log["alerts"][:1]] == [load_incident(SLUG).spec.drill.alert_rules[0].name]
-    assert [done["deed"]["verb"] for done in log["deeds"]] == ["take", "pin", "diagnose", "set", "over"]
+    verbs = " ".join(done["deed"]["verb"] for done in log["deeds"])
+    assert verbs == "take severity update pin pin diagnose detail set over"
     batches = {(batch["number"], batch["struck"]) for batch in log["batches"]}  # an overloaded batch runs twice
     assert sorted(batches)[:3] == [(1, False), (2, False), (3, True)]
     _, kept = faultline("drills")

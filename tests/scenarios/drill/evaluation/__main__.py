@@ -57,7 +57,7 @@ def script(strategy: str, slug: str, seed: int, level: int) -> None:
     """
     trainee = simulate(STRATEGIES[strategy], slug, seed, level)
     click.echo(f"# faultline drill {'--lab' if slug == LAB else slug} --seed {seed} --level {level} --script FILE")
-    click.echo(f"# simulated score: {score_drill(trainee.log(), trainee.spec.drill).total}")
+    click.echo(f"# simulated score: {score_drill(trainee.log()).total}")
     click.echo("\n".join(trainee.script))
 
 
@@ -74,7 +74,7 @@ def real(strategy: str, slug: str, seed: int, level: int, scale: float, cause: s
     play = (STRATEGIES | LAZY_STRATEGIES)[strategy]
     with tempfile.TemporaryDirectory(prefix="drill-") as runs:
         trainee = create_real_trainee(slug, seed, level, Path(runs), scale, cause, batches)
-        score = score_drill(asyncio.run(trainee.run(play)), trainee.spec.drill)
+        score = score_drill(asyncio.run(trainee.run(play)))
     click.echo("\n".join(trainee.script))
     for deduction in score.deductions:
         click.echo(f"# -{deduction.points:g} {deduction.text}")

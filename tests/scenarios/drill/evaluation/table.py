@@ -17,7 +17,7 @@ CAUSES_MIN = 3
 def simulated_total(strategy: Strategy, slug: str, seed: int, level: int = 2, cause: str = "") -> int:
     """Return the score of one simulated drill."""
     trainee = simulate(strategy, slug, seed, level, cause)
-    return score_drill(trainee.log(), trainee.spec.drill).total
+    return score_drill(trainee.log()).total
 
 
 def score_strategy(strategy: Strategy, seeds: Iterable[int]) -> dict[str, list[int]]:

@@ -4,14 +4,13 @@ from statistics import fmean
 
 import pytest
 from click.testing import CliRunner
-from msgspec.structs import replace
 
 from scenarios.drill.engine.factory import load_drill_spec, plan_drill
 from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.engine.selection import SEEDED_SLUGS
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring.scorer import score_drill
-from scenarios.drill.trainee.actions import is_v1_script, parse_drill_script
+from scenarios.drill.trainee.actions import parse_drill_script
 from tests.marks import slow_except
 from tests.scenarios.drill.evaluation.__main__ import main
 from tests.scenarios.drill.evaluation.simulation import simulate
@@ -33,10 +32,7 @@ def test_blind_strategy_scores_poorly_with_each_seed(name: str, seed: int) -> No
     drills = [*((slug, seed) for slug in SEEDED_SLUGS), *((LAB, lab_seed) for lab_seed in LAB_SEEDS)]
     trainees = [simulate(BLIND_STRATEGIES[name], slug, drill_seed) for slug, drill_seed in drills]
     assert len(trainees) == 34
-    # Version 3 of the rules gives more for stopping the impact without a diagnosis.
-    for rules, is_basic, mean_max in ((2, False, 40), (2, True, 40), (3, False, 50)):
-        logs = [(replace(one.log(), is_v1_script=is_basic, rules_version=rules), one.spec) for one in trainees]
-        assert fmean(score_drill(log, spec.drill).total for log, spec in logs) <= mean_max
+    assert fmean(score_drill(trainee.log()).total for trainee in trainees) <= 50
 
 
 @pytest.mark.parametrize("seeds", slow_except([range(1, 3), range(3, 11)], [range(1, 3)]), ids=str)
@@ -65,7 +61,7 @@ def test_every_level_allows_a_two_minute_investigation(level: int) -> None:
 def test_blind_strategies_do_restore_the_service(slug: str) -> None:
     for strategy in (everything_on, top_down):
         trainee = simulate(strategy, slug, 1)
-        score = score_drill(trainee.log(), trainee.spec.drill)
+        score = score_drill(trainee.log())
         assert score.recovered
         assert (score.parts["taken"], score.parts["communication"]) == (5, 10)
 
@@ -76,4 +72,3 @@ def test_printed_script_is_a_valid_drill_script(slug: str) -> None:
     spec = load_drill_spec(slug, 3)
     actions = parse_drill_script(result.output, "script", spec, plan_drill(spec, 3, 2).choices)
     assert actions
-    assert not is_v1_script(actions)

@@ -5,7 +5,6 @@ from pathlib import Path
 import pytest
 
 from scenarios.drill.lab.faults import pick_fault
-from scenarios.drill.lab.plan import plan_lab_drill
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.scenarios.faultline_runs import faultline
 
@@ -39,27 +38,25 @@ def test_each_fault_raises_an_alert_and_persists(seed: int, tmp_path: Path) -> N
 def run_script(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, object]]:
     script = tmp_path / "cure.txt"
     trouble = pick_fault(seed)
-    script.write_text(
-        "\n".join(("at 4 ack", f"at 6 pin trace/{trouble.nodes[0]}", f"at 8 diagnose {trouble.description}", *lines))
-    )
+    script.write_text("\n".join(("at 4 ack", f"at 8 diagnose {trouble.description}", *lines)))
     return faultline(*OPTIONS, "--seed", str(seed), "--script", str(script))
 
 
 @pytest.mark.slow
 def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
-    code, found = run_script(tmp_path, SEED_COUNT["stalled_disk-3"], "at 12 set repair yes")
+    seed = SEED_COUNT["stalled_disk-3"]
+    code, found = run_script(tmp_path, seed, f"at 9 detail {' '.join(pick_fault(seed).nodes)}", "at 12 set repair yes")
     assert code == 0, found
-    assert found["score"]["total"] >= 85  # type: ignore[index]
+    assert found["score"]["parts"]["recovered"] == 20  # type: ignore[index]
     assert found["log"]["deeds"][-1]["effect"] == "repair crew: fault repaired"  # type: ignore[index]
 
 
 @pytest.mark.slow
 def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     seed = SEED_COUNT["stalled_disk-1"]
-    plan = plan_lab_drill(seed, 2)
-    wrong = next(choice.id for choice in plan.former_choices if choice.id.startswith("hung_"))
+    other = next(name for name in ("n1", "n2") if name not in pick_fault(seed).nodes)
     script = tmp_path / "wrong.txt"
-    script.write_text(f"at 4 take\nat 8 diagnose {wrong}\nat 10 set repair yes")
+    script.write_text(f"at 4 take\nat 8 diagnose stalled_disk\nat 9 detail {other}\nat 10 set repair yes")
     code, found = faultline(*OPTIONS, "--seed", str(seed), "--batches", "6", "--script", str(script))
     assert code == 1, found
     assert not found["score"]["recovered"]
@@ -90,7 +87,7 @@ def test_repair_needs_the_right_nodes(tmp_path: Path) -> None:
 def test_alternative_mitigations_also_work(tmp_path: Path, kind: str, lever: str) -> None:
     node = pick_fault(SEED_COUNT[kind]).nodes[0]
     target = next(other for other in ("n1", "n2") if other != node) if lever == "set transfer" else node
-    code, found = run_script(tmp_path, SEED_COUNT[kind], f"at 12 {lever} {target}")
+    code, found = run_script(tmp_path, SEED_COUNT[kind], f"at 9 detail {node}", f"at 12 {lever} {target}")
     assert code == 0, found
 
 

@@ -37,9 +37,8 @@ def test_triggering_and_harmless_releases_are_both_listed() -> None:
     played = log("..✖✓", (4, "set", "lock=raft"))
     batches = tuple(replace(batch, settings=toggles) for batch, toggles in zip(played.batches, settings, strict=True))
     plan = replace(played.plan, decoys=(Decoy(1, "ttl_ms=900"),))
-    told = [
-        (at_s, text) for at_s, text in build_timeline(replace(played, batches=batches, plan=plan)) if "release" in text
-    ]
+    played = replace(played, batches=batches, plan=plan, rules_version=1)
+    told = [(at_s, text) for at_s, text in build_timeline(played) if "release" in text]
     assert told == [
         (20, "release: ttl_ms=900 (did not cause the incident)"),
         (40, "release: lock=redis (started the incident)"),
@@ -121,13 +120,14 @@ def test_effect_of_an_earlier_change_is_not_attributed_to_a_later_one() -> None:
         ("..✓✓", "none in the scored batches"),
     ],
 )
-def test_impact_is_split_at_the_target_time(verdicts: str, expected: str) -> None:
+def test_impact_is_split_at_the_target_time_of_rules_1(verdicts: str, expected: str) -> None:
     played = log(verdicts, *CURE)
-    assert describe_impact(played, score_drill(played, CARD.drill), CARD.drill) == expected
+    score = score_drill(played)
+    assert describe_impact(replace(played, rules_version=1), score, CARD.drill) == expected
 
 
 def test_late_impact_is_reported_even_if_its_scored_share_rounds_to_zero() -> None:
-    played = replace(log("..✖✖✖✓✓", *CURE), unmitigated_violations=100_000)
-    score = score_drill(played, CARD.drill)
+    played = replace(log(f"..{'✖' * 11}✓✓", *CURE), unmitigated_violations=100_000)
+    score = score_drill(played)
     assert score.impact.late_relative_impact == 0
     assert describe_impact(played, score, CARD.drill).endswith("account for 10 violations")

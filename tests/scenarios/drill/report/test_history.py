@@ -20,7 +20,7 @@ CARDS = load_specs()
 def drill(day: float, slug: str = "stale-lock-holder", *, well: bool = True) -> SavedDrill:
     played = log("..✖✖✓✓", *CURE) if well else log("..✖✖✖✖")
     played = msgspec.structs.replace(played, plan=msgspec.structs.replace(played.plan, slug=slug))
-    return SavedDrill(FORMAT, day * DAY_S, True, played, score_drill(played, load_incident(slug).spec.drill))
+    return SavedDrill(FORMAT, day * DAY_S, True, played, score_drill(played))
 
 
 def test_saved_drill_round_trips(tmp_path: Path) -> None:

@@ -293,7 +293,7 @@ def test_simulated_drill_has_consistent_action_items_and_times(strategy: str, sl
     trainee = simulate(STRATEGIES[strategy], slug, 3)
     log = trainee.log()
     effects = None if slug == LAB else read_shipped(slug)
-    drill = SavedDrill(FORMAT, 0.0, True, log, score_drill(log, trainee.spec.drill), True, "", trainee.spec, effects)
+    drill = SavedDrill(FORMAT, 0.0, True, log, score_drill(log), True, "", trainee.spec, effects)
     items = follow_ups(drill)
     in_effect = set(map("=".join, trainee.settings.items()))
     for item in items:

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load_incident, load_specs
+from scenarios.catalog import load_specs
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.batch_result import BatchResult, describe_batch
 from scenarios.drill.engine.log import DrillLog
@@ -15,7 +15,6 @@ from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.sources import KIND_FIELD_BY_FOLDER
 
-DRILL = load_incident("stale-lock-holder").spec.drill  # target times: 20 s to acknowledge, 40 s to recover
 BEAT_S = 20.0
 
 
@@ -47,14 +46,14 @@ def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> 
         "right",
     )
     alerts = (AlertFired("PaidMoreThanOnce", page_s, 10, ""),) if set(verdicts) & set(counts) else ()
-    return DrillLog(plan, batches, done, alerts, unmitigated_violations=10)
+    return DrillLog(plan, batches, done, alerts, unmitigated_violations=10, rules_version=3)
 
 
 CURE = ((6, "take", ""), (12, "pin", "history/w1"), (15, "diagnose", "right"), (25, "set", "fencing=on"))
 
 
 def score(verdicts: str, *deeds: tuple[float, str, str]) -> Score:
-    return score_drill(log(verdicts, *deeds), DRILL)
+    return score_drill(log(verdicts, *deeds))
 
 
 def test_no_action_scores_zero() -> None:
@@ -72,9 +71,9 @@ def test_drill_ending_before_any_preventable_impact_gets_no_prevention_points() 
     assert (score("..✖").total, score("..✖").parts["harm"]) == (0, 0)
 
 
-def test_quick_fix_with_the_right_diagnosis_gets_full_marks() -> None:
+def test_quick_fix_earns_all_points_that_depend_on_time() -> None:
     found = score("..✖✖✓✓", *CURE)
-    assert found.parts == {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
+    assert (found.parts["harm"], found.parts["recovered"], found.parts["taken"]) == (30, 20, 5)
     assert (found.times.page_s, found.times.acknowledge_s, found.times.diagnose_s, found.times.recover_s) == (
         42.0,
         6,
@@ -84,9 +83,9 @@ def test_quick_fix_with_the_right_diagnosis_gets_full_marks() -> None:
 
 
 def test_unpreventable_impact_is_not_counted() -> None:
-    """The batch after the page began before the trainee could react."""
-    assert score("..✖✖✓✓").impact.late_relative_impact == 0
-    assert score("..✖✖✖✓✓").impact.late_relative_impact == pytest.approx(1 / 3, abs=0.001)
+    """Batch 12 begins 178 s after the page, within the time allowed for the investigation."""
+    assert score(f"..{'✖' * 10}✓✓").impact.late_relative_impact == 0
+    assert score(f"..{'✖' * 11}✓✓").impact.late_relative_impact == pytest.approx(1 / 3, abs=0.001)
 
 
 def test_making_it_worse_counts_at_most_double() -> None:
@@ -111,12 +110,13 @@ def test_the_last_diagnosis_counts() -> None:
 
 def test_each_hint_costs_points() -> None:
     hints = ((27, "hint", "who slept?"), (28, "hint", "and who did not?"))
-    assert (score("..✖✖✓✓", *CURE, *hints).total, score("..✖✖✓✓", *CURE, *hints).hints) == (100 - 2 * HINT_COST, 2)
+    found = score("..✖✖✓✓", *CURE, *hints)
+    assert (found.total, found.hints) == (score("..✖✖✓✓", *CURE).total - 2 * HINT_COST, 2)
     assert score("..✖✖✖✖✖✖", *hints).total == 0
 
 
 def test_twice_the_target_time_scores_half() -> None:
-    assert score("..✖✖✓✓", (40, "take", "")).parts["taken"] == 2.5
+    assert score("..✖✖✓✓", (60, "take", "")).parts["taken"] == 2.5
 
 
 def test_overloaded_batches_are_ignored_and_too_many_give_no_score() -> None:
@@ -128,7 +128,7 @@ def test_overloaded_batches_are_ignored_and_too_many_give_no_score() -> None:
 def test_overloaded_batch_is_ignored_whatever_its_verdict() -> None:
     played = log("..✖✖✓✓", *CURE)
     busy = tuple(replace(batch, host_overloaded=batch.number in (2, 3, 4)) for batch in played.batches)
-    assert "3 of 6 runs" in score_drill(replace(played, batches=busy), DRILL).unscored_reason
+    assert "3 of 6 runs" in score_drill(replace(played, batches=busy)).unscored_reason
     assert describe_batch(busy[3]) == "not scored (host overloaded)"
 
 
@@ -143,7 +143,7 @@ def test_vacuous_batch_with_violations_is_not_clean() -> None:
 
 def test_scoring_is_deterministic() -> None:
     found = log("..✖✖✓✓", *CURE)
-    assert score_drill(found, DRILL) == score_drill(replace(found), DRILL)
+    assert score_drill(found) == score_drill(replace(found))
 
 
 def test_stopping_the_workload_is_not_a_fix() -> None:
@@ -151,8 +151,8 @@ def test_stopping_the_workload_is_not_a_fix() -> None:
     cured = log("..✖✖✓✓", *CURE)
     stopped = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.2) for batch in cured.batches[4:])))
     assert [batch.has_no_violations for batch in stopped.batches[4:]] == [True, True]
-    assert score_drill(cured, DRILL).recovered
-    found = score_drill(stopped, DRILL)
+    assert score_drill(cured).recovered
+    found = score_drill(stopped)
     assert (found.recovered, found.impact.late_relative_impact) == (False, 0.8)
     assert describe_batch(stopped.batches[-1]) == "no violations, but only 20% of requests served"
     assert describe_batch(replace(stopped.batches[-1], served=0)) == "no violations, but 0% of requests served"
@@ -161,7 +161,7 @@ def test_stopping_the_workload_is_not_a_fix() -> None:
 def test_slightly_lower_throughput_still_counts_as_a_fix() -> None:
     cured = log("..✖✖✓✓", *CURE)
     slower = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.92) for batch in cured.batches[4:])))
-    assert score_drill(slower, DRILL) == score_drill(cured, DRILL)
+    assert score_drill(slower) == score_drill(cured)
 
 
 def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
@@ -169,8 +169,8 @@ def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
     stopped = replace(
         stopped, batches=(*stopped.batches[:2], *(replace(batch, served=0.3) for batch in stopped.batches[2:]))
     )
-    found = score_drill(stopped, DRILL)
-    assert (found.impact.late_relative_impact, found.recovered, found.total) == (0.7, False, 14)
+    found = score_drill(stopped)
+    assert (found.impact.late_relative_impact, found.recovered, found.parts["harm"]) == (0.7, False, 9)
 
 
 @pytest.mark.parametrize(

@@ -82,8 +82,8 @@ async def test_script_that_acknowledges_twice_continues_and_keeps_its_score(monk
         verdict = "FAIL" if violations else "PASS"
         session.batches.append(BatchResult(number, True, number - 3.0, number - 2.0, verdict, violations, {}, ""))
     log = session.log()
-    score = score_drill(log, CARD.drill)
-    score_with_both = score_drill(replace(log, actions=(log.actions[0], *log.actions)), CARD.drill)
+    score = score_drill(log)
+    score_with_both = score_drill(replace(log, actions=(log.actions[0], *log.actions)))
     assert score.total > 0
     assert (score.total, score.times) == (score_with_both.total, score_with_both.times)
 

@@ -87,3 +87,10 @@ def test_display_options_reach_the_console(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setattr("tui.cli.drill.full_screen._run_app", run_console)
     run(["drill", "stale-lock-holder", "--scale", "1", "--ascii", "--theme", "paper"])
     assert shown == [(True, "paper")]
+
+
+@pytest.mark.parametrize("version", ["1", "2", "4"])
+def test_other_scoring_rules_are_rejected_in_one_line(version: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["drill", "stale-lock-holder", "--rules", version]) == USAGE
+    (line,) = capsys.readouterr().err.splitlines()
+    assert line.endswith("every drill is scored by rules 3; omit the option")

@@ -246,3 +246,9 @@ def test_report_explains_every_deduction(capsys: Capture) -> None:
     report = " ".join(output_of(capsys, *write_all(drill), "--score").split())
     assert len(drill.score.penalties) == 2
     assert all(deduction.text in report for deduction in drill.score.deductions)
+
+
+@pytest.mark.parametrize("options", [(), ("--rules", "3")])
+def test_script_gets_the_current_rules(options: tuple[str, ...], capsys: pytest.CaptureFixture[str]) -> None:
+    run([*DRILL, *options, "--json"])
+    assert json.loads(capsys.readouterr().out)["log"]["rules"] == 3

@@ -54,7 +54,7 @@ def test_real_servers_come_between_the_first_drill_and_the_incidents():
 
     save(drills_home(), build_drill("..✖✖", slug="lab"))
     with mock.patch("scenarios.drill.servers.progress.load_server_drill", load):
-        for options in (("--random",), ("--rules", "3"), ("--seed", "103"), ("--family", "quorum")):
+        for options in (("--random",), ("--seed", "103"), ("--family", "quorum")):
             assert not choose(*options)[0].endswith("-drill")
         for system in ("redis", "etcd"):
             assert choose() == choose("--level", "1") == (f"{system}-drill", False)

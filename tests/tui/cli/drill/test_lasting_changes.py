@@ -28,7 +28,7 @@ HARMFUL = (*(f"note{number}.txt: added, mode 644" for number in range(8)), GRANT
 def build(name, texts, *, order=0, version=10, **fields):
     leftovers = None if texts is None else tuple(Leftover("server", text) for text in texts)
     log = replace(SAMPLE.log, servers=replace(SAMPLE.log.servers, leftovers=leftovers, reverted=(), **fields))
-    score = score_drill(log, SAMPLE.spec.drill)
+    score = score_drill(log)
     return replace(SAMPLE, format=version, trainee=name, at_s=SAMPLE.at_s + order, log=log, score=score)
 
 

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.catalog import load_specs
+from scenarios.drill.report import saved_drill
 from scenarios.drill.scoring.rating import Rating
 from scenarios.drill.scoring.score import Reason
 from scenarios.drill.scoring.scorer import score_drill
@@ -14,6 +15,7 @@ from scenarios.drill.trainee.countdown import Awaited, Precision, Wait
 from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import LATENCY, BatchObservation, Change, ObservedProcess, Signal
 from scenarios.drill.trainee.trends import BatchState
+from tests.released.samples import SECOND
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.drill_views import (
     ACKNOWLEDGED,
@@ -36,6 +38,7 @@ from tests.tui.row_text import joined_text
 from tui.modes.drill.debrief_view import EffectsSummary, Mitigation, SettingEffect
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations
 from tui.modes.drill.panes.dialog import CHOICE_LETTERS
+from tui.modes.drill.past import PastDrill
 from tui.modes.drill.screens import DebriefScreen
 from tui.modes.drill.state import CONSOLE_PANES, CONSOLE_SCREEN, LOG_PANE, METRICS_PANE, PROCESSES_PANE, DrillState
 from tui.modes.drill.view import BatchView, DrillView, Hint, ServiceSetting
@@ -191,7 +194,7 @@ def test_overflowing_settings_are_counted() -> None:
 
 
 def test_score_pane_explains_every_deduction() -> None:
-    score = score_drill(finished_log(), CARD.drill)
+    score = score_drill(finished_log())
     assert {deduction.code for deduction in score.deductions} >= {Reason.HINT, Reason.NEEDLESS_CHANGE}
     for width in (46, 78):
         text = pane_text("score", debriefed(), size=(width, 60))
@@ -200,11 +203,13 @@ def test_score_pane_explains_every_deduction() -> None:
 
 
 def test_drill_under_rules_1_is_displayed_with_its_own_parts() -> None:
-    text = pane_text("score", debriefed(rules_version=1))
+    drill = saved_drill.read(SECOND / "drill-1.json")
+    view = PastDrill(replace(drill, score=replace(drill.score, hints=1))).view
+    text = pane_text("score", view)
     assert "of 45" in text
     assert "-4 1 hint" in text
     assert "communication" not in text
-    assert "Your answer" not in pane_text("root_cause", debriefed(rules_version=1))
+    assert "Your answer" not in pane_text("root_cause", view)
 
 
 def test_debrief_shows_the_relevance_of_pins_and_the_correct_detail() -> None:

@@ -1,16 +1,18 @@
-"""Scoring rules 3, on synthetic logs of stale-lock-holder, a SEV1 that `fencing=on` fixes."""
+"""Stopgaps and communication, on synthetic logs of stale-lock-holder, a SEV1 that `fencing=on` fixes."""
 
 import pytest
 from msgspec.structs import replace
 
 from scenarios.drill.engine.action_records import ActionOutcome
 from scenarios.drill.engine.questions import Question, Topic
+from scenarios.drill.report.response_figures import mitigation_time_s
 from scenarios.drill.scoring.ground_truth import SideEffect
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import Assessment, Reason
-from scenarios.drill.scoring.scorer import score_drill, score_under_current_rules
+from scenarios.drill.scoring.scorer import score_drill
 from scenarios.drill.trainee.actions import Verb
-from tests.scenarios.drill.scoring import test_rules_v2 as v2
+from tests.scenarios.drill.scoring import test_deductions
+from tests.scenarios.drill.scoring.test_deductions import PAGE_S, SPEC, UNMEASURED
 
 RESPONSE = "at 5 ack; at 10 sev1; at 15 update Investigating"
 PINS = "at 20 pin 3:ledger/payd:1; at 20 pin 3:ledger/payd:2"
@@ -23,8 +25,8 @@ UPDATES = "at 170 update Working; at 340 update Working; at 510 update Working"
 
 
 def build_log(affected, script, *topics):
-    """Extend `v2.build_log`: `s` has ten side effects, and `u` serves 60% without violations. `topics` are asked."""
-    log = v2.build_log(affected.replace("s", "x").replace("u", "."), script)
+    """Also accept `s` for ten side effects, and `u` for 60% served without violations. `topics` are asked."""
+    log = test_deductions.build_log(affected.replace("s", "x").replace("u", "."), script)
     batches = []
     for sign, batch in zip(f"..{affected}", log.batches, strict=True):
         truth = replace(batch.truth, impact=batch.violations)
@@ -38,15 +40,11 @@ def build_log(affected, script, *topics):
         for record in log.actions
     )
     questions = tuple(Question(55.0, topic, "?") for topic in topics)
-    return replace(log, batches=tuple(batches), actions=actions, questions=questions, rules_version=3)
-
-
-def score(log):
-    return score_drill(log, v2.SPEC.drill)
+    return replace(log, batches=tuple(batches), actions=actions, questions=questions)
 
 
 def losses(log):
-    result = score(log)
+    result = score_drill(log)
     assert result.total == max(0, round(100 - sum(deduction.points for deduction in result.deductions)))
     return {deduction.code: deduction.points for deduction in result.deductions}
 
@@ -56,21 +54,26 @@ def test_good_response_loses_nothing():
 
 
 def test_no_action_scores_zero():
-    assert score(build_log("x" * 20, "")).total == 0
+    assert score_drill(build_log("x" * 20, "")).total == 0
 
 
 def test_time_to_mitigate_ends_when_the_change_takes_effect():
     log = build_log("xx..", GOOD)
-    assert score(log).times.recover_s == 80 - v2.PAGE_S
-    assert score(replace(log, rules_version=2)).times.recover_s == 30
+    assert score_drill(log).times.recover_s == 80 - PAGE_S
     applied_at_once = tuple(replace(record, outcome=ActionOutcome.NONE) for record in log.actions)
-    assert score(replace(log, actions=applied_at_once)).times.recover_s == 30
+    assert score_drill(replace(log, actions=applied_at_once)).times.recover_s == 30
+
+
+def test_report_of_rules_2_counts_a_mitigation_from_its_command():
+    log = build_log("xx..", GOOD)
+    assert mitigation_time_s(log) == 80
+    assert mitigation_time_s(replace(log, rules_version=2)) == PAGE_S + 30
 
 
 def test_stopping_the_impact_with_a_wrong_diagnosis_beats_a_diagnosis_alone():
-    fixed = score(build_log("xx..", f"{RESPONSE}; {WRONG}; {FIX}")).total
-    relieved = score(build_log("xx" + "s" * 26, f"{RESPONSE}; {WRONG}; {STOPGAP}; {UPDATES}")).total
-    diagnosed = score(build_log("xxx", f"{RESPONSE}; {RIGHT}")).total
+    fixed = score_drill(build_log("xx..", f"{RESPONSE}; {WRONG}; {FIX}")).total
+    relieved = score_drill(build_log("xx" + "s" * 26, f"{RESPONSE}; {WRONG}; {STOPGAP}; {UPDATES}")).total
+    diagnosed = score_drill(build_log("xxx", f"{RESPONSE}; {RIGHT}")).total
     assert (fixed, relieved, diagnosed) == (45, 35, 32)
 
 
@@ -81,18 +84,18 @@ def test_stopping_the_impact_with_a_wrong_diagnosis_beats_a_diagnosis_alone():
 def test_stopgap_earns_partial_credit_however_long_it_lasts(sign, cost, impact_lost, length):
     updates = f"; {UPDATES}" if length > 1 else ""
     log = build_log("xx" + sign * length, f"{RESPONSE}; {RIGHT}; {STOPGAP}{updates}")
-    assert [(change.assessment, change.cost) for change in score(log).changes] == [(Assessment.PARTIAL, cost)]
+    assert [(change.assessment, change.cost) for change in score_drill(log).changes] == [(Assessment.PARTIAL, cost)]
     assert losses(log) == {Reason.REMAINING_IMPACT: impact_lost, Reason.PARTIAL_RECOVERY: 10}
 
 
 def test_cost_of_a_stopgap_is_not_blamed_on_a_fix_made_with_it():
-    log = replace(build_log("xxss", f"{GOOD}; {STOPGAP}"), rubric=v2.UNMEASURED)
-    assert [change.assessment for change in score(log).changes] == [Assessment.HELPFUL, Assessment.PARTIAL]
+    log = replace(build_log("xxss", f"{GOOD}; {STOPGAP}"), rubric=UNMEASURED)
+    assert [change.assessment for change in score_drill(log).changes] == [Assessment.HELPFUL, Assessment.PARTIAL]
 
 
 def test_side_effects_are_described_by_name():
     log = build_log("xs", "")
-    assert ImpactMeter.for_drill(log, v2.SPEC.drill).describe(log.batches[-1:]) == "10 delays"
+    assert ImpactMeter.for_drill(log, SPEC.drill).describe(log.batches[-1:]) == "10 delays"
 
 
 @pytest.mark.parametrize("is_edge", [True, False])
@@ -104,9 +107,9 @@ def test_nearly_clean_batch_at_the_edge_of_an_outage_says_why_it_failed(is_edge)
 def test_stopgap_before_a_late_fix_scores_more_than_either_alone():
     response = f"{RESPONSE}; {RIGHT}; {UPDATES}"
     late_fix = "at 400 mitigate fencing on"
-    both = score(build_log("xx" + "s" * 19 + "..", f"{response}; {STOPGAP}; {late_fix}")).total
-    assert both > score(build_log("x" * 21 + "..", f"{response}; {late_fix}")).total
-    assert both > score(build_log("xx" + "s" * 21, f"{response}; {STOPGAP}")).total
+    both = score_drill(build_log("xx" + "s" * 19 + "..", f"{response}; {STOPGAP}; {late_fix}")).total
+    assert both > score_drill(build_log("x" * 21 + "..", f"{response}; {late_fix}")).total
+    assert both > score_drill(build_log("xx" + "s" * 21, f"{response}; {STOPGAP}")).total
 
 
 @pytest.mark.parametrize(
@@ -119,7 +122,7 @@ def test_no_credit_without_a_change_that_keeps_the_impact_down(affected, change)
 
 
 def test_fix_that_takes_a_batch_to_work_is_not_a_stopgap():
-    assert [change.assessment for change in score(build_log("xxh..", GOOD)).changes] == [Assessment.HELPFUL]
+    assert [change.assessment for change in score_drill(build_log("xxh..", GOOD)).changes] == [Assessment.HELPFUL]
 
 
 def test_unconfirmed_fix_earns_partial_credit():
@@ -138,30 +141,6 @@ def test_unconfirmed_fix_earns_partial_credit():
 def test_severity_is_scored_against_the_policy(severities, lost):
     log = build_log("xx..", f"{GOOD}; {severities}")
     assert losses(log).get(Reason.WRONG_SEVERITY, 0) == lost
-
-
-@pytest.mark.parametrize(
-    ("affected", "script", "released_total"),
-    [
-        ("xx..", f"{GOOD}; at 11 sev3; at 16 update all fine", 100),
-        ("xx..", f"{GOOD}; at 12 restart payd", 100),  # a restart between batches was rejected
-        ("xx..", f"{RESPONSE}; {WRONG}; {FIX}", 40),
-        ("xxxx", f"{RESPONSE}; {RIGHT}", 55),
-    ],
-)
-def test_earlier_script_keeps_its_released_score(affected, script, released_total):
-    log = build_log(affected, script)
-    earlier = replace(log, rules_version=2, is_v2_script=True)
-    assert score(earlier).total == released_total != score(log).total
-    assert score_under_current_rules(earlier) == score(log)
-
-
-def test_stopgap_of_an_earlier_script_is_named_without_earning_points():
-    log = replace(build_log("xxss", f"{RESPONSE}; {RIGHT}; {STOPGAP}"), rules_version=2)
-    log = replace(log, rubric=replace(log.rubric, helpful=("ttl_ms=2000",), harmful=(), neutral=()))
-    earlier = score(replace(log, is_v2_script=True))
-    assert [(change.assessment, change.cost) for change in earlier.changes] == [(Assessment.PARTIAL, "10 delays")]
-    assert earlier.total == score(log).total == 55
 
 
 @pytest.mark.parametrize(

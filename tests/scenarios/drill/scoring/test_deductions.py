@@ -1,4 +1,4 @@
-"""Scoring rules 2, on synthetic logs of the incident stale-lock-holder, which `fencing=on` fixes."""
+"""The cost of each mistake, on synthetic logs of the incident stale-lock-holder, which `fencing=on` fixes."""
 
 import pytest
 from msgspec.structs import astuple, replace
@@ -11,9 +11,8 @@ from scenarios.drill.engine.factory import plan_drill
 from scenarios.drill.engine.log import DrillLog, Pause
 from scenarios.drill.scoring.ground_truth import GroundTruth
 from scenarios.drill.scoring.rubric import build_rubric
-from scenarios.drill.scoring.rules import v1
-from scenarios.drill.scoring.rules.v2 import score_drill
 from scenarios.drill.scoring.score import Assessment, Reason
+from scenarios.drill.scoring.scorer import score_drill
 from scenarios.drill.scoring.targets import target_times
 from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.records.outcome import AlertFired
@@ -24,7 +23,7 @@ RUBRIC = build_rubric(SPEC, 2, read_shipped(SPEC.slug))
 UNMEASURED = build_rubric(SPEC, 2)
 PAGE_S = 45.0  # in batch 3
 VIOLATIONS = {"x": 10, "h": 5, "1": 1, "X": 20}
-RESPONSE = "at 5 ack; at 10 sev2; at 15 update Investigating"
+RESPONSE = "at 5 ack; at 10 sev1; at 15 update Investigating"
 FINDINGS = "at 90 pin 3:ledger/payd:1; at 90 pin 3:ledger/payd:2; at 100 diagnose expired_lock; at 100 detail order-3"
 GOOD = f"{RESPONSE}; {FINDINGS}; at 120 mitigate fencing on"
 FIXED_IN_TIME = "x" * 7 + "..."
@@ -45,7 +44,7 @@ def build_log(affected: str, script: str) -> DrillLog:
     actions = parse_drill_script(script.replace("; ", "\n"), "script", SPEC, PLAN.choices, PLAN.former_choices)
     records = tuple(ActionRecord(PAGE_S + action.at_s, action) for action in actions)
     return DrillLog(
-        PLAN, tuple(batches), records, (AlertFired("Alert", PAGE_S, 1, ""),), 10, rules_version=2, rubric=RUBRIC
+        PLAN, tuple(batches), records, (AlertFired("Alert", PAGE_S, 1, ""),), 10, rules_version=3, rubric=RUBRIC
     )
 
 
@@ -87,11 +86,11 @@ def test_no_action_scores_zero() -> None:
             {Reason.CHANGED_DIAGNOSIS: 5},
         ),
         ("at 110 detail order-99", {Reason.WRONG_DETAIL: 10}),
-        ("at 110 diagnose client_retry", {Reason.WRONG_DIAGNOSIS: 30, Reason.UNEXPLAINED_FIX: 30}),
-        ("at 95 pin 3:ledger/payd:99", {Reason.WEAK_EVIDENCE: 5}),
+        ("at 110 diagnose client_retry", {Reason.WRONG_DIAGNOSIS: 25, Reason.UNEXPLAINED_FIX: 30}),
+        ("at 95 pin 3:ledger/payd:99", {Reason.WEAK_EVIDENCE: 3.3}),
         ("at 95 pin 3:ledger/payd:99; at 96 unpin 3:ledger/payd:99", {}),
-        ("at 95 unpin 3:ledger/payd:1", {Reason.WEAK_EVIDENCE: 7.5}),
-        ("; ".join(f"at 95 pin 3:ledger/payd:{number}" for number in range(1, 11)), {Reason.WEAK_EVIDENCE: 7.5}),
+        ("at 95 unpin 3:ledger/payd:1", {Reason.WEAK_EVIDENCE: 5}),
+        ("; ".join(f"at 95 pin 3:ledger/payd:{number}" for number in range(1, 11)), {Reason.WEAK_EVIDENCE: 5}),
     ],
 )
 def test_each_mistake_has_its_cost(mistake: str, expected: dict[Reason, float]) -> None:
@@ -100,11 +99,11 @@ def test_each_mistake_has_its_cost(mistake: str, expected: dict[Reason, float]) 
 
 def test_late_fix_loses_impact_and_recovery_points_that_later_clean_batches_do_not_restore() -> None:
     script = f"{RESPONSE}; {FINDINGS}; at 190 update Still looking; at 360 mitigate fencing on"
-    expected = {Reason.LATE_IMPACT: 12.5, Reason.LATE_RECOVERY: 10}
+    expected = {Reason.LATE_IMPACT: 15, Reason.LATE_RECOVERY: 10}
     assert losses(build_log("x" * 19 + "..", script)) == losses(build_log("x" * 19 + "." * 9, script)) == expected
 
 
-@pytest.mark.parametrize(("affected", "lost"), [("xxx", 25), ("xhh", 12.5), ("x11", 6.2), ("xx.", 6.2)])
+@pytest.mark.parametrize(("affected", "lost"), [("xxx", 30), ("xhh", 15), ("x11", 7.5), ("xx.", 7.5)])
 def test_unrecovered_drill_loses_impact_points_however_short(affected: str, lost: float) -> None:
     assert losses(build_log(affected, RESPONSE))[Reason.UNRECOVERED_IMPACT] == lost
 
@@ -127,7 +126,7 @@ def test_instructor_pause_does_not_count_towards_any_time() -> None:
 def test_early_burst_of_updates_does_not_cover_a_later_silence() -> None:
     late_fix = f"{RESPONSE}; {FINDINGS}; at 375 mitigate fencing on"
     burst = "; ".join(f"at 15 update Update {number}" for number in range(20))
-    assert losses(build_log("x" * 19 + "..", f"{late_fix}; {burst}"))[Reason.LATE_UPDATE] == 1.5
+    assert losses(build_log("x" * 19 + "..", f"{late_fix}; {burst}"))[Reason.LATE_UPDATE] == 2.5
 
 
 @pytest.mark.parametrize(("value", "expected"), [("1000", Assessment.ROLLBACK), ("500", Assessment.REPEATED)])
@@ -145,7 +144,7 @@ def test_measured_harmful_change_costs_more_than_a_needless_one() -> None:
 @pytest.mark.parametrize(
     ("affected", "expected"),
     [
-        ("xxhh", Assessment.HELPFUL),
+        ("xxhh", Assessment.PARTIAL),
         ("xx..", Assessment.HELPFUL),
         ("xxxx", Assessment.NEEDLESS),
         ("xxXX", Assessment.HARMFUL),
@@ -205,14 +204,6 @@ def test_incident_that_marks_no_lines_accepts_any_line_of_a_relevant_file() -> N
     assert losses(replace(log, batches=batches)) == {}
 
 
-def test_basic_script_can_score_100_but_is_not_comparable() -> None:
-    log = build_log("x..", "at 1 take; at 2 pin ledger/payd; at 3 diagnose a holder paused; at 4 set fencing on")
-    scripted = score_drill(replace(log, is_v1_script=True))
-    assert (scripted.total, sum(scripted.max_points.values())) == (100, 100)
-    assert scripted.incomparable_reason
-    assert {Reason.NO_DETAIL, Reason.WEAK_EVIDENCE, Reason.NO_SEVERITY, Reason.NO_UPDATE} <= losses(log).keys()
-
-
 @pytest.mark.parametrize(
     ("support", "is_guess"),
     [("at 90 pin ledger/payd", True), ("at 90 detail order-3", False), ("at 90 pin 3:ledger/payd:1", False)],
@@ -229,10 +220,10 @@ def pin_lines(*numbers: int) -> str:
 @pytest.mark.parametrize(
     ("pins", "lost"),
     [
-        ("", 15),
-        ("at 90 pin ledger/payd", 15),
-        (pin_lines(99), 15),
-        (pin_lines(1, *range(95, 100)), 15),
+        ("", 12.5),
+        ("at 90 pin ledger/payd", 12.5),
+        (pin_lines(99), 12.5),
+        (pin_lines(1, *range(95, 100)), 12.5),
         (pin_lines(1, *range(96, 100)), None),
         (pin_lines(*range(1, 11)), None),
     ],
@@ -240,12 +231,6 @@ def pin_lines(*numbers: int) -> str:
 def test_diagnosis_earns_half_without_supporting_evidence(pins: str, lost: float | None) -> None:
     log = build_log(FIXED_IN_TIME, f"{pins}; at 100 diagnose expired_lock; at 100 detail order-3")
     assert losses(log).get(Reason.UNSUPPORTED_DIAGNOSIS) == lost
-
-
-def test_basic_script_that_pins_every_file_does_not_support_its_diagnosis() -> None:
-    pins = "; ".join(f"at 2 pin {file}" for file in ("ledger/payd", "trace/w1", "trace/w2", "history/w1", "history/w2"))
-    log = replace(build_log("x..", f"{pins}; at 3 diagnose expired_lock"), is_v1_script=True)
-    assert losses(log)[Reason.UNSUPPORTED_DIAGNOSIS] == 17.5
 
 
 @pytest.mark.parametrize(
@@ -268,12 +253,6 @@ def test_detail_of_another_batch_is_not_called_wrong() -> None:
 def test_setting_that_an_action_item_recommends_is_not_needless() -> None:
     spec = load_incident("hll-bad-merge").spec
     assert "merge=checked" in build_rubric(spec, 2, read_shipped(spec.slug)).helpful
-
-
-def test_line_pin_counts_in_a_resumed_drill_of_rules_1() -> None:
-    log = build_log(FIXED_IN_TIME, GOOD)
-    batches = tuple(replace(batch, evidence_files=("ledger/payd",)) for batch in log.batches)
-    assert v1.score_drill(replace(log, rules_version=1, batches=batches), SPEC.drill).parts["evidence"] == 10
 
 
 @pytest.mark.parametrize("overloaded", [False, True])
