@@ -1,11 +1,7 @@
-"""Builds the menu of candidate root causes from which a drill's trainee picks a diagnosis.
-
-Earlier versions of faultline offered other menus. These are still built, because drill scripts refer to their entries.
-"""
+"""Builds the menu of candidate root causes from which a drill's trainee picks a diagnosis."""
 
 import random
-from collections.abc import Iterable, Sequence
-from typing import NamedTuple
+from collections.abc import Iterable
 
 import msgspec
 
@@ -18,7 +14,8 @@ class Choice(msgspec.Struct, frozen=True):
 
     Attributes:
         id: The id of its `Diagnosis`, prefixed with the incident's name and "/" if it is from another incident.
-        former_texts, former_ids: Its texts and ids in earlier versions of faultline, oldest first.
+        former_texts: Its earlier wordings (`formerly` in the spec), oldest first.
+        former_ids: Set only in stored drills. Unused, but part of the JSON output.
     """
 
     id: str
@@ -31,21 +28,12 @@ class Choice(msgspec.Struct, frozen=True):
         return cls(prefix + diagnosis.id, diagnosis.text, diagnosis.formerly)
 
 
-FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
-# Existing drill scripts select this choice by the former text, so that text must never change.
-FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, former_texts=("no customer is harmed: the alarm is too tight",))
-
-
-class Menus(NamedTuple):
-    """The choices of one drill in display order: those offered now, and those that earlier versions offered."""
-
-    choices: tuple[Choice, ...]
-    former_choices: tuple[Choice, ...]
+FALSE_ALARM = Choice(FALSE_ALARM_ID, "False alarm from an oversensitive alert threshold")
 
 
 def pick_incident_choices(
     spec: IncidentSpec, others: Iterable[IncidentSpec], seed: int, level: int, count: int, rng: random.Random
-) -> Menus:
+) -> tuple[Choice, ...]:
     """Pick `count` choices for a drill of the incident `spec`.
 
     If `spec` lists too few diagnoses, add root causes from the incidents `others`. `seed` and the difficulty `level`
@@ -58,41 +46,19 @@ def pick_incident_choices(
     )
     borrowed = [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
     sampled = random.Random(f"{seed}/{spec.slug}/{level}/choices").sample(own, len(own))
-    # Earlier versions offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
-    former_own = [choice for choice in own if choice.former_texts] or own
-    return shuffle_choices(
-        [correct, *sampled, FALSE_ALARM, *borrowed][:count],
-        [correct, *[*former_own, *borrowed][: count - 2], FALSE_ALARM],
-        rng,
-    )
+    menu = [correct, *sampled, FALSE_ALARM, *borrowed][:count]
+    rng.shuffle(menu)
+    return tuple(menu)
 
 
-def pick_cause_choices(spec: IncidentSpec, catalog: Iterable[IncidentSpec], count: int, rng: random.Random) -> Menus:
-    """Pick every cause of the incident, and other diagnoses up to `count`. The menu is the same for all its causes.
-
-    The menu may reword the original cause, so its text in `catalog` is a former choice.
-    """
+def pick_cause_choices(spec: IncidentSpec, count: int, rng: random.Random) -> tuple[Choice, ...]:
+    """Pick every cause of the incident, and other diagnoses up to `count`. The menu is the same for all its causes."""
     names = {cause.name for cause in spec.drill.causes}
     causes = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if diagnosis.id in names]
     others = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if diagnosis.id not in names]
     menu = [*causes, *rng.sample(others, len(others)), FALSE_ALARM][: max(count, len(causes))]
     rng.shuffle(menu)
-    originals = (other.drill.root_cause for other in catalog if other.slug == spec.slug)
-    return Menus(tuple(menu), tuple(Choice(original.id, original.text) for original in originals))
-
-
-def shuffle_choices(choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random) -> Menus:
-    """Shuffle the current menu and the former one with the same permutation.
-
-    Both lists must start with the true root cause, so that it gets the same letter in both menus. Older drill scripts
-    select it by that letter.
-    """
-    order = list(range(len(choices)))
-    rng.shuffle(order)
-    return Menus(
-        tuple(choices[index] for index in order),
-        tuple(former_choices[index] for index in order if index < len(former_choices)),
-    )
+    return tuple(menu)
 
 
 def _similarity_sort_key(spec: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:

@@ -8,7 +8,7 @@ The score compares each batch with an unmitigated batch.
 Invariant: a driver pages the trainee only when an alert rule fires on measured values, never on a schedule.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
@@ -17,8 +17,6 @@ from scenarios.drill.engine.plan import Batch
 from scenarios.drill.engine.resumable import ClaimedCheckpoint, ResumeState
 from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.engine.setting_change import SettingChange
-from scenarios.drill.trainee.actions import DrillAction
-from scenarios.drill.trainee.log_lines import ObservedLine
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 
 # Text that tells the trainee when or how a command takes effect, such as the two constants below.
@@ -107,11 +105,6 @@ class Servers(Protocol):
     @property
     def outcome(self) -> ServerOutcome:
         """The measurements so far."""
-
-    def find_moved_line(
-        self, action: DrillAction, batches: Mapping[int, Sequence[ObservedLine]]
-    ) -> tuple[str, str] | None:
-        """Return a line's current ID and text, if a scripted `pin` or `unpin` names it as an earlier version did."""
 
     async def open_shell(self) -> None:
         """Run an interactive shell on this process's terminal, until the trainee leaves it or the drill ends."""

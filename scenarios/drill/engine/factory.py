@@ -10,8 +10,6 @@ from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from cluster.core.errors import UsageError
 from cluster.runtime.manual import locate_page
 from scenarios.catalog import load_incident, load_specs
@@ -36,7 +34,7 @@ from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.loading.definition import ServerDrill, plan_server_drill
 from scenarios.drill.servers.outcome.measurements import OUTAGE_GAP_S
-from scenarios.drill.trainee.actions import LATEST_RELEASE, SERVER_FAMILY, DrillAction, Verb
+from scenarios.drill.trainee.actions import SERVER_FAMILY, DrillAction, Verb
 from scenarios.drill.trainee.console import Console
 from scenarios.drill.trainee.text_prompt import TextPrompt
 from scenarios.spec.causes import RANDOM_CAUSE, spec_for_cause
@@ -69,22 +67,6 @@ def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0, serv
     helpful = measured.helpful_changes if measured is not None else ()
     others = [other for other in load_specs() if other.slug in SEEDED_SLUGS]
     return plan_incident_drill(spec, others, seed, level, batches, harmless, helpful)
-
-
-def adapt_plan_to_script(spec: IncidentSpec, plan: Plan, script: tuple[DrillAction, ...]) -> Plan:
-    """Return the plan with the releases that the script's `rollback` commands refer to.
-
-    Earlier versions of faultline listed every trigger, and the cause's own innocent releases. A script keeps those,
-    unless it names a release that is not among them.
-    """
-    named = {action.argument for action in script if action.verb == Verb.ROLLBACK}
-    if not named or not spec.drill.all_causes.innocent or not plan.cause:
-        return plan
-    former = plan_incident_drill(spec, (), plan.seed, plan.level, share_decoys=False)
-    known = {LATEST_RELEASE, *former.trigger_release_ids, *(plan.release_id(decoy.change) for decoy in former.decoys)}
-    if not named <= known:
-        return plan
-    return replace(plan, decoys=former.decoys, unlisted_settings=())
 
 
 def create_session(
@@ -125,7 +107,7 @@ def create_session(
             needs_full_batches=servers.cause.needs_full_batches,
         )
         batch_s = LEVELS[plan.level].batch_interval_s * scale
-        driver = server_driver = ServerDriver(servers, batch_s, journal, script, pace)
+        driver = server_driver = ServerDriver(servers, batch_s, journal, pace)
         rubric = build_rubric(spec, plan.level)
     elif spec.slug == LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)

@@ -64,8 +64,7 @@ class Plan(msgspec.Struct, frozen=True):
     Attributes:
         choices, choice_texts: The candidate root causes and their texts, in display order.
         root_cause, root_cause_id: The text and the id of the true root cause.
-        former_choices: The root causes that older faultline versions offered for this seed. They are not displayed, but
-            keep the drill scripts of those versions working.
+        former_choices: Set only in stored drills. Unused, but part of the JSON output.
         trigger_release_ids: The ids of the triggers; empty if an injected fault causes the incident.
         cause: The name of the cause (see `scenarios.spec.causes`); empty if the drill does not vary its cause.
         unlisted_settings: The names of the settings whose triggers the change log omits.
@@ -126,8 +125,6 @@ def plan_incident_drill(
     batches: int = 0,
     harmless: Sequence[SettingChange] = (),
     helpful: Sequence[SettingChange] = (),
-    *,
-    share_decoys: bool = True,
 ) -> Plan:
     """Plan a drill of the incident `spec`.
 
@@ -137,7 +134,6 @@ def plan_incident_drill(
         harmless: The setting changes that may serve as decoys.
         helpful: The setting changes that were measured to reduce the impact. A release is a trigger if rolling it back
             is one of these changes.
-        share_decoys: Whether to prefer the innocent releases of all causes to the cause's own.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, BASELINE_BATCHES_MAX)
@@ -147,11 +143,11 @@ def plan_incident_drill(
     decoys: Iterable[Decoy]
     unlisted: tuple[str, ...] = ()
     if (cause := spec.drill.active_cause) is None:
-        choices, former_choices = pick_incident_choices(spec, others, seed, level, difficulty.choice_count, rng)
+        choices = pick_incident_choices(spec, others, seed, level, difficulty.choice_count, rng)
         decoys = plan_decoys(spec, harmless, baseline_batches, difficulty.max_decoys, rng)
     else:
-        choices, former_choices = pick_cause_choices(spec, others, difficulty.choice_count, rng)
-        if share_decoys and spec.drill.all_causes.innocent:
+        choices = pick_cause_choices(spec, difficulty.choice_count, rng)
+        if spec.drill.all_causes.innocent:
             decoys, unlisted = plan_shared_releases(spec, cause, baseline_batches, difficulty.max_decoys, rng)
         else:
             decoys = plan_cause_decoys(spec, cause, baseline_batches, difficulty.max_decoys, rng)
@@ -166,7 +162,6 @@ def plan_incident_drill(
         decoys=tuple(decoys),
         choices=choices,
         root_cause_id=root_cause.id,
-        former_choices=former_choices,
         cause=spec.drill.cause_name,
         unlisted_settings=unlisted,
     )

@@ -11,8 +11,6 @@ from itertools import pairwise
 from statistics import median
 from typing import Final
 
-from msgspec.structs import replace
-
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.reducers.log_lines import LogLine
@@ -145,11 +143,8 @@ class LabObserver:
             return
         # The text of a start or exit names the fault that caused it, which would reveal the root cause.
         text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
-        self._append_line(line.node, f"{verb}: {text}", line.at_us, line.kind)
-        if line.kind == "STALL" or _STALL_WORDS.search(text):  # that is the diagnosis, but scripts pin these words
-            symptom = _STALL_WORDS.sub("fsync pending", text)
-            former_verb = "disk stall" if line.kind == "STALL" else verb
-            self._lines[-1] = replace(self._lines[-1], text=f"{verb}: {symptom}", raw_text=f"{former_verb}: {text}")
+        symptom = _STALL_WORDS.sub("fsync pending", text)  # a stalled disk is the diagnosis
+        self._append_line(line.node, f"{verb}: {symptom}", line.at_us, line.kind)
         self._counts[f"{line.node} {verb}"] += 1
 
     def _sample_metrics(self, view: ClusterView) -> None:

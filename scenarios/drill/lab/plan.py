@@ -4,14 +4,14 @@ Invariant: the same seed and level give the same plan.
 """
 
 import random
+from math import comb
 from zlib import crc32
 
 from cluster.text.phrases import join_words
-from scenarios.drill.engine.choices import Choice, shuffle_choices
+from scenarios.drill.engine.choices import Choice
 from scenarios.drill.engine.plan import DETAIL_LEVEL_MIN, LEVELS, Batch, Plan
 from scenarios.drill.lab import causes
-from scenarios.drill.lab.faults import LAB, LabFault, pick_fault
-from scenarios.drill.lab.former_choices import pick_former_choices
+from scenarios.drill.lab.faults import LAB, NODES, TEMPLATES, LabFault, pick_fault
 
 
 def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
@@ -24,8 +24,9 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     rng = random.Random(f"{seed}/{LAB}/{level}")
     baseline_batches = rng.randint(2, 3)
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
-    former = pick_former_choices(fault, difficulty.choice_count, rng)
-    choices, former_choices = shuffle_choices(_build_choices(fault, seed, level), former, rng)
+    _skip_draws(fault, rng)
+    choices = _build_choices(fault, seed, level)
+    rng.shuffle(choices)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     return Plan(
         slug=LAB,
@@ -35,10 +36,17 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
         choice_texts=tuple(choice.text for choice in choices),
         root_cause=fault.description,
         decoys=(),
-        choices=choices,
+        choices=tuple(choices),
         root_cause_id=fault.cause.id,
-        former_choices=former_choices,
     )
+
+
+def _skip_draws(fault: LabFault, rng: random.Random) -> None:
+    """Advance `rng` by two shuffles. People share seeds, and the order of a seed's menu depends on these draws."""
+    cause_count = sum(1 for template in TEMPLATES.values() if len(fault.nodes) == 1 or template.plural_text)
+    node_set_count = comb(len(NODES), len(fault.nodes))
+    for count in (cause_count, node_set_count):
+        rng.shuffle(list(range(count - 1)))
 
 
 def _build_choices(fault: LabFault, seed: int, level: int) -> list[Choice]:

@@ -10,7 +10,6 @@ from cluster.core.types import NodeId
 from cluster.text.phrases import join_words
 from scenarios.drill.lab import causes
 from scenarios.drill.lab.faults import LAB, NODES, LabFault, pick_fault
-from scenarios.drill.lab.former_choices import build_former_diagnoses, list_former_texts
 from scenarios.drill.lab.observer import CLIENTS, NODE_SERVICE
 from scenarios.drill.lab.operations import build_operation_settings
 from scenarios.spec.diagnoses import Diagnosis
@@ -83,9 +82,8 @@ def _rate_severity(fault: LabFault) -> Literal[1, 2, 3]:
 
 def _build_diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
     """Yield a spec entry for every root cause that the trainee or a script can choose."""
-    yield Diagnosis(id=fault.cause.id, text=fault.description, right=True, formerly=list_former_texts(fault))
+    yield Diagnosis(id=fault.cause.id, text=fault.description, right=True)
     for cause in causes.CAUSES:
         if cause != fault.cause:
             # A wrong diagnosis is explained by the symptom that the trainee would have seen if it were true.
             yield Diagnosis(id=cause.id, text=cause.text, why_not=cause.symptom)
-    yield from build_former_diagnoses(fault)

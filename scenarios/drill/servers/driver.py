@@ -9,9 +9,9 @@ and `outcome.final_checks` tests what the trainee leaves behind.
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
-from functools import cached_property, partial
+from functools import partial
 from math import inf
 from pathlib import Path
 from typing import Any
@@ -39,7 +39,6 @@ from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.incident import Incident
 from scenarios.drill.servers.loading.causes_file import ServerCause
 from scenarios.drill.servers.loading.definition import BASELINE_BATCHES, ServerDrill
-from scenarios.drill.servers.moved_lines import MovedLines
 from scenarios.drill.servers.objective import is_spoiled_by_stalls, judge_requests
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.orders.order_traffic import OrderTraffic
@@ -54,8 +53,7 @@ from scenarios.drill.servers.shell.guard import FOLDER_NAME
 from scenarios.drill.servers.shell.operations import Operations
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, Connection, Request, Traffic
 from scenarios.drill.servers.workbench import Workbench, open_lab
-from scenarios.drill.trainee.actions import DrillAction, LineId
-from scenarios.drill.trainee.log_lines import ObservedLine
+from scenarios.drill.trainee.actions import LineId
 from scenarios.drill.trainee.observations import AlertState, BatchObservation, Change
 from scenarios.drill.trainee.shell_effects import is_read_only
 
@@ -83,12 +81,10 @@ class ServerDriver:
         drill: ServerDrill,
         batch_s: float,
         journal: Journal,
-        script: Sequence[DrillAction] = (),
         pace: Pace | None = None,
     ) -> None:
         self._pace = pace or Pace(journal)
         self._drill = drill
-        self._script = script
         self._batch_s = batch_s
         self._journal = journal
         journal.secrets = drill.list_passwords()
@@ -380,15 +376,6 @@ class ServerDriver:
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         return self._observations[batch.began_s]
-
-    def find_moved_line(
-        self, action: DrillAction, batches: Mapping[int, Sequence[ObservedLine]]
-    ) -> tuple[str, str] | None:
-        return self._moved_lines.find(action, batches)
-
-    @cached_property
-    def _moved_lines(self) -> MovedLines:
-        return MovedLines(self._drill, self._script)  # not earlier, because the changes may have placeholders
 
     # ---- commands of the trainee and the instructor
 

@@ -33,7 +33,7 @@ from cluster.commands.quantities import parse_duration
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from scenarios.drill.engine.choices import Choice
+from scenarios.drill.engine.choices import FALSE_ALARM, Choice
 from scenarios.drill.engine.questions import parse_answer
 from scenarios.drill.trainee.log_lines import LOG_FILE_PATTERN
 from scenarios.drill.trainee.log_lines import LineId as LineId
@@ -157,13 +157,10 @@ def require_available(verb: str, spec: IncidentSpec) -> None:
     raise UsageError("in a server drill, settings and releases are in the shell; try `shell app help`")
 
 
-def parse_drill_script(
-    text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former_choices: Sequence[Choice] = ()
-) -> tuple[DrillAction, ...]:
+def parse_drill_script(text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice]) -> tuple[DrillAction, ...]:
     """Parse a script into actions sorted by `at_s`. Raise one `UsageError` that lists all invalid lines.
 
-    `name` identifies the script in errors. `choices` are the root causes that the drill offers. A script may also use
-    one of `former_choices`, which earlier versions of faultline offered.
+    `name` identifies the script in errors. `choices` are the root causes that the drill offers.
     """
     actions = list[DrillAction]()
     errors = list[str]()
@@ -173,7 +170,7 @@ def parse_drill_script(
         command = line if is_shell else _COMMENT.sub("", line)  # only the shell knows whether its # is quoted
         if command.strip():
             try:
-                actions.append(parse_action(command, spec, choices, scripted=True, former_choices=former_choices))
+                actions.append(parse_action(command, spec, choices, scripted=True))
             except InvalidAction as error:
                 errors.append(f"{name}:{number}:{error.column}: {error}")
     if errors:
@@ -182,14 +179,7 @@ def parse_drill_script(
     return tuple(sorted(actions, key=lambda action: action.at_s))
 
 
-def parse_action(
-    line: str,
-    spec: IncidentSpec,
-    choices: Sequence[Choice],
-    *,
-    scripted: bool = False,
-    former_choices: Sequence[Choice] = (),
-) -> DrillAction:
+def parse_action(line: str, spec: IncidentSpec, choices: Sequence[Choice], *, scripted: bool = False) -> DrillAction:
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _COMMAND_LINE.match(line)
     assert match is not None, "a line with a word in it matches"
@@ -205,7 +195,7 @@ def parse_action(
         at_s, batch = _parse_schedule((match["when"] or "").lower(), match["time"])
         part = "rest"
         if verb == Verb.DIAGNOSE:
-            choice = select_choice(match["rest"] or "", choices, former_choices, scripted=scripted)
+            choice = _select_choice(match["rest"] or "", choices, spec, scripted=scripted)
             return DrillAction(verb, choice.text, at_s, batch, choice.id)
         rest = match["rest"] or ""
         if _SEVERITY_COMMAND.fullmatch(match["verb"]):  # `sev2` is both the command and its argument
@@ -359,15 +349,11 @@ _ARGUMENT_PARSERS: dict[str, Callable[[str, IncidentSpec], str]] = {
 }
 
 
-def select_choice(
-    argument: str, choices: Sequence[Choice], former_choices: Sequence[Choice], *, scripted: bool
-) -> Choice:
-    """Select a root cause by its letter in the list, its id, or a phrase that only one root cause contains.
+def _select_choice(argument: str, choices: Sequence[Choice], spec: IncidentSpec, *, scripted: bool) -> Choice:
+    """Select a root cause by its letter in the menu, its id, or a phrase that only one root cause contains.
 
-    Set `scripted` if the command comes from a script. Raise `UsageError` unless exactly one root cause matches.
-
-    The command can also come from a script that was written for an earlier version of faultline. A script may therefore
-    use the ids and texts of the root causes that earlier versions offered (`former_choices`).
+    Set `scripted` if the command comes from a script. The menu varies by seed, so a script may also name a diagnosis of
+    `spec` that this menu omits. Raise `UsageError` unless exactly one root cause matches.
     """
     phrase = " ".join(argument.strip("\"'“”").lower().split())
     if len(phrase) == 1:
@@ -383,12 +369,13 @@ def select_choice(
     # matched against the former wordings first.
     searches = [_match_id(phrase, choices), by_text or by_former_text]
     if scripted:
+        known = [*map(Choice.from_diagnosis, spec.drill.diagnoses), FALSE_ALARM]
         searches = [
             _match_id(phrase, choices),
-            _match_id(phrase, former_choices),
-            *_match_former_texts(phrase, former_choices),
+            _match_id(phrase, known),
             *_match_former_texts(phrase, choices),
-            by_text or _match_text(phrase, former_choices),
+            by_text or _match_text(phrase, known),
+            *_match_former_texts(phrase, known),
         ]
     for matches in searches:
         if len(matches) == 1:
@@ -402,7 +389,7 @@ def select_choice(
 
 
 def _match_id(phrase: str, choices: Sequence[Choice]) -> list[Choice]:
-    return [choice for choice in choices if phrase in (choice.id, *choice.former_ids)]
+    return [choice for choice in choices if phrase == choice.id]
 
 
 def _match_text(phrase: str, choices: Sequence[Choice]) -> list[Choice]:

@@ -135,7 +135,7 @@ class Console:
         elif action.verb == Verb.HINT:
             action = replace(action, argument=self._next_hint())
         elif action.verb in (Verb.PIN, Verb.UNPIN):
-            target, effect = self._resolve_pin(action, is_scripted=is_scripted)
+            target, effect = self._resolve_pin(action)
             action = replace(action, argument=target)
         self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect, actor=actor or UNSET))
         return effect
@@ -230,15 +230,11 @@ class Console:
             asked = " ".join(question.prompt for question in questions)
             raise UsageError(f"answer: {text!r} does not fit. {asked}")
 
-    def _resolve_pin(self, action: DrillAction, *, is_scripted: bool) -> tuple[str, str]:
+    def _resolve_pin(self, action: DrillAction) -> tuple[str, str]:
         """Return the target of a `pin` or `unpin`, and the text to record with it."""
-        action = replace(action, argument=self._journal.mask(action.argument))  # as the lines are
-        moved = None
-        if is_scripted and self.servers is not None:  # a trainee reads the IDs from the current log
-            moved = self.servers.find_moved_line(action, dict(self._lines_by_batch()))
+        argument = self._journal.mask(action.argument)  # as the lines are
         if action.verb == Verb.PIN:
-            return moved or self._find_pin_target(action.argument)
-        argument = moved[0] if moved else action.argument
+            return self._find_pin_target(argument)
         return self._find_pin_to_remove(argument), ""
 
     def _find_pin_target(self, argument: str) -> tuple[str, str]:

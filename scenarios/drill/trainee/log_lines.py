@@ -1,7 +1,8 @@
 """The log lines that a drill shows to its trainee, and the text that a search covers.
 
 Each line is rendered from a record in a process's log file. The display may rename the record's event type and fields:
-the record `lock.lost k=7` might appear as `lock lost key=7`. A search matches both forms.
+the record `lock.lost k=7` might appear as `lock lost key=7`. A search covers the displayed text, and the event
+type as the incident's author wrote it.
 """
 
 import re
@@ -35,7 +36,6 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
         request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
         kind: The record's event type, such as "lock.lost" or "SUSPECT", or the name of a sampled metric.
         value: The measurement, if the line is a sample of a metric.
-        raw_text: `text` with the record's own field names; "" if no field was renamed.
     """
 
     at_ns: int
@@ -48,7 +48,6 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
     request_id: str = ""
     kind: str = ""
     value: float | None = None
-    raw_text: str = ""
 
     @property
     def process(self) -> str:
@@ -79,21 +78,13 @@ class ObservedLine(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def search_text(self) -> str:
-        """The lowercase text that a search covers: the whole line as displayed, and its raw form."""
+        """The lowercase text that a search covers: the whole line as displayed, and its event type."""
         message = self.message
-        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self._raw_search_text}".lower()
-
-    @property
-    def _raw_search_text(self) -> str:
-        # Drill scripts for earlier versions of faultline may search for these names.
-        if not self.raw_text:
-            return self.kind
-        request = f" req={self.request_id}" if self.request_id else ""
-        return f"{self.kind}\n{self.raw_text}{request}"
+        return f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self.kind}".lower()
 
     def mentions(self, phrase: str) -> bool:
-        """Return whether a phrase occurs in the message or its raw form, ignoring case."""
-        return phrase.lower() in f"{self.message}\n{self._raw_search_text}".lower()
+        """Return whether a phrase occurs in the message or the event type, ignoring case."""
+        return phrase.lower() in f"{self.message}\n{self.kind}".lower()
 
 
 def split_search_terms(phrase: str) -> list[str]:

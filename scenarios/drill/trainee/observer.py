@@ -61,7 +61,7 @@ _EVENT_NAMES = {
     "worker.gave_up": "gave up",
     "worker.holds_all": "all locks acquired",
 }
-# Display names of stored record fields, by incident slug. A log search also matches the stored name.
+# Display names of stored record fields, by incident slug.
 _FIELD_NAMES = {
     "stale-config-read": {"asks": "first_endpoint", "told": "min_version"},
     "lww-lost-update": {"round": "edit_round"},
@@ -119,9 +119,7 @@ class RunObserver:
     def _add_record(self, record: SourceRecord, number: int) -> None:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         is_periodic = record.kind in _PERIODIC_EVENTS
-        text = raw_text = f"{verb} {_format_fields(record, {})}".strip()
-        if self._field_names:
-            text = f"{verb} {_format_fields(record, self._field_names)}".strip()
+        text = f"{verb} {_format_fields(record, self._field_names)}".strip()
         if record.folder == "history":
             operation = str(record.line.get("f"))
             text = text.replace(f" f={operation}", f" method={_OPERATION_NAMES.get(operation, operation)}", 1)
@@ -136,7 +134,6 @@ class RunObserver:
                 service=self._services.get(record.process, ""),
                 request_id=_request_id(record),
                 kind=record.kind,
-                raw_text="" if raw_text == text else raw_text,
             )
         )
         self._meter.add(record)

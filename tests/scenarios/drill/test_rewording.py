@@ -10,14 +10,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.engine import choices, plan
+from scenarios.catalog import load_incident
 from scenarios.drill.engine.choices import Choice
-from scenarios.drill.engine.factory import plan_drill
-from scenarios.drill.lab import former_choices
-from scenarios.drill.lab.faults import LAB, TEMPLATES
-from scenarios.drill.lab.plan import plan_lab_drill
-from scenarios.drill.lab.spec import build_spec
+from scenarios.drill.engine.factory import load_drill_spec, plan_drill
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.report import saved_drill
 from scenarios.drill.report.debrief.diagnosis import explain_wrong_diagnosis
 from scenarios.drill.scoring.rules.diagnosis import is_root_cause_correct
@@ -31,24 +27,6 @@ SLUG = "stale-lock-holder"
 SAVED = sorted((Path(__file__).parents[2] / "released").glob("*/drill-1[!0-9]*"))  # only format 1
 RELEASED = [json.loads(line) for line in Path(__file__).with_name("released_answers.jsonl").read_text().splitlines()]
 DRILL_PROSE = {"answers", "right", "text", "diagnosis", "effect", "says", "alerts.name"}
-
-
-def reworded_drill(slug, seed, level, monkeypatch):
-    """Return the spec and the plan of a drill after every answer of every incident was reworded."""
-    false_alarm = replace(choices.FALSE_ALARM, text="Reworded")
-    monkeypatch.setattr(choices, "FALSE_ALARM", false_alarm)
-    monkeypatch.setattr(former_choices, "FALSE_ALARM", false_alarm)
-    if slug != LAB:
-        return reworded_card(slug), plan.plan_incident_drill(
-            reworded_card(slug), [reworded_card(card.slug) for card in load_specs()], seed, level
-        )
-    for name, kind in list(TEMPLATES.items()):
-        monkeypatch.setitem(
-            TEMPLATES,
-            name,
-            replace(kind, singular_text=scramble(kind.singular_text), plural_text=scramble(kind.plural_text)),
-        )
-    return build_spec(seed), plan_lab_drill(seed, level)
 
 
 def read_reworded(document, folder, change):
@@ -66,21 +44,30 @@ def without_answer(score):
 
 
 @pytest.mark.parametrize("released", RELEASED, ids=lambda released: f"{released['slug']}-{released['seed']}")
-def test_released_script_selects_the_same_answer_after_rewording(released, monkeypatch):
-    card, drill = reworded_drill(released["slug"], released["seed"], released["level"], monkeypatch)
-    assert not set(drill.choice_texts) & set(released["answers"])
-    by_letter = parse_action(f"diagnose {'ABCDEFGH'[released['right']]}", card, drill.choices)
-    assert by_letter.root_cause_id == drill.former_choices[released["right"]].id == drill.root_cause_id
-    for words, choice in zip(released["answers"], drill.former_choices, strict=True):
-        unambiguous = [
-            part for part in (words, words[1:-1]) if sum(part in answer for answer in released["answers"]) == 1
-        ]
-        lines = [f"diagnose {selection}" for selection in (choice.id, *choice.former_ids, *unambiguous)]
-        assert words in choice.former_texts
-        assert [
-            deed.root_cause_id
-            for deed in parse_drill_script("\n".join(lines), "script", card, drill.choices, drill.former_choices)
-        ] == [choice.id] * len(lines)
+def test_seed_keeps_the_letter_of_its_root_cause(released):
+    drill = plan_drill(load_drill_spec(released["slug"], released["seed"]), released["seed"], released["level"])
+    assert drill.choices[released["right"]].id == drill.root_cause_id
+
+
+def test_script_selects_a_reworded_diagnosis_by_its_former_text():
+    card = reworded_card(SLUG)
+    menu = plan_drill(card, 7, 1).choices
+    reworded = [diagnosis for diagnosis in card.drill.diagnoses if diagnosis.formerly]
+    assert reworded
+    for diagnosis in reworded:
+        assert (
+            parse_action(f"diagnose {diagnosis.formerly[0]}", card, menu, scripted=True).root_cause_id == diagnosis.id
+        )
+
+
+def test_every_wrong_answer_of_a_stored_lab_drill_is_explained():
+    drills = [released for released in RELEASED if released["slug"] == LAB]
+    assert drills
+    for released in drills:
+        spec = load_drill_spec(LAB, released["seed"])
+        explanations = [explain_wrong_diagnosis(spec, answer) for answer in released["answers"]]
+        assert explanations[released["right"]] == spec.drill.key_evidence
+        assert explanations.count("") == 1  # the false alarm
 
 
 def test_script_prefers_former_wording_and_console_prefers_current_text():
@@ -111,7 +98,7 @@ def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points
     card = load_incident(SLUG).spec
     drill = plan_drill(card, 7, 3)
     saved = saved_drill.read(SAVED[0])
-    deed = parse_action(f"diagnose {answer}", card, drill.choices, scripted=True, former_choices=drill.former_choices)
+    deed = parse_action(f"diagnose {answer}", card, drill.choices, scripted=True)
     log = replace(
         saved.log,
         plan=drill,

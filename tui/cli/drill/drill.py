@@ -49,7 +49,7 @@ from tui.cli.user_paths import drills_home, effects_home
 lazy from cluster.text.escaping import CONTROL_CHARACTER
 lazy from cluster.text.plaintext import UNDECODABLE_BYTE
 lazy from scenarios.catalog import find_entry, pack_directory, resolve_incident
-lazy from scenarios.drill.engine.factory import adapt_plan_to_script, plan_drill
+lazy from scenarios.drill.engine.factory import plan_drill
 lazy from scenarios.drill.engine.resumable import ClaimedCheckpoint
 lazy from scenarios.drill.engine.team import Team
 lazy from scenarios.drill.report.debrief.timeline import format_repeat_command
@@ -306,8 +306,6 @@ def command(
     runs_path = ensure_runs_dir(runs)
     plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0, server_drill)
     actions = drill_script.parse(spec, plan) if drill_script else ()
-    if resumed is None:
-        plan = adapt_plan_to_script(spec, plan, actions)
     urls: dict[str, tuple[str, ...]] = {}
     if slug:
         urls, scale = probe_backends(backends, spec, map(spec.variant_settings, ("broken", "canonical")), scale)

@@ -36,7 +36,7 @@ class DrillScript(NamedTuple):
 
     def parse(self, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
         """Raise one `UsageError` that lists all invalid lines."""
-        actions = parse_drill_script(self.text, self.name, spec, plan.choices, plan.former_choices)
+        actions = parse_drill_script(self.text, self.name, spec, plan.choices)
         if not actions:
             print_progress(f"warning: {self.name}: the drill script has no commands, so no actions will be taken")
         return actions
@@ -48,7 +48,7 @@ class DrillScript(NamedTuple):
             lines = ["" if _is_diagnosis(line) else line for line in lines]
         spec = build_spec(draft)
         plan = plan_server_drill(spec, draft.seed, level, drill=draft)
-        parse_drill_script("\n".join(lines), self.name, spec, plan.choices, plan.former_choices)
+        parse_drill_script("\n".join(lines), self.name, spec, plan.choices)
 
 
 def _is_diagnosis(line: str) -> bool:

@@ -4,10 +4,21 @@ from collections.abc import Sequence
 
 from scenarios.drill.engine.action_records import current_pins, last_action
 from scenarios.drill.engine.log import DrillLog
+from scenarios.drill.lab import causes
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.trainee.actions import Verb
 from scenarios.spec.model import IncidentSpec
 
 _DETAILS_SHOWN_MAX = 5
+
+# A lab drill of format 1 has no spec, and stores its diagnosis as a text that also names the nodes.
+_LAB_CAUSE_BY_STORED_PHRASE = {
+    "there and stand": causes.HUNG_PROCESS,
+    "died, and nobody": causes.CRASHED_PROCESS,
+    "no write": causes.STALLED_DISK,
+    "cut off from": causes.PARTITION,
+    "slow, and it leads": causes.SLOW_LEADER,
+}
 
 
 def describe_evidence(log: DrillLog) -> str:
@@ -27,6 +38,10 @@ def describe_key_signal(spec: IncidentSpec) -> str:
 
 def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
     """Return the evidence that rules out a root cause, or "" if the spec has none."""
+    if spec.slug == LAB:
+        for phrase, cause in _LAB_CAUSE_BY_STORED_PHRASE.items():
+            if phrase in root_cause_id:
+                return cause.symptom
     return next(
         (
             diagnosis.why_not

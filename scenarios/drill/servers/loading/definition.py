@@ -78,19 +78,12 @@ _CODE: Final = re.compile(r"([1-9][0-9]{0,3})-[0-9a-f]{6}")
 _SEEDED_CAUSE_COUNTS: Final = {"postgres-drill": 10, "redis-drill": 8, "etcd-drill": 8, "patroni-drill": 5}
 # The numbers in 0.8.0, where they have grown since. A given seed with `--family` or `--cause` sees only those causes.
 _CODED_CAUSE_COUNTS: Final = {"postgres-drill": 16}
+_SEEDED_WRONG_COUNT: Final = 7  # a seed without a code builds its menu from a sample of this many wrong diagnoses
 _RESTORE_SEEDS: Final = range(71_000, 75_000)
 _RESTORES: Final = {"postgres-drill": "deleted_rows", "redis-drill": "damaged_aof", "etcd-drill": "lost_majority"}
 # A script for 0.5.0 can depend on the cause that its seed picks, and on that cause's letter in the menu. These are the
 # numbers of causes and of wrong diagnoses that the shipped drills had then.
 _ORIGINAL_CAUSE_COUNTS: Final = {"postgres-drill": 5, "redis-drill": 5, "etcd-drill": 4, "patroni-drill": 4}
-_ORIGINAL_WRONG_COUNT: Final = 7
-# The `other_diagnoses` of 0.5.0 that have changed since, each with its current ID and its text at that time.
-_ORIGINAL_DIAGNOSES: Final = {
-    ("postgres-drill", "other-2"): Choice("forgotten_slot", "An inactive replication slot has filled the WAL disk"),
-    ("redis-drill", "other-1"): Choice("other-1", "A long-running Lua script blocks all commands on the primary"),
-    ("etcd-drill", "other-1"): Choice("partition", "A network partition separates the members from each other"),
-    ("etcd-drill", "other-3"): Choice("slow_disk", "Slow disk writes make the members elect leaders repeatedly"),
-}
 
 
 class Setup(msgspec.Struct, frozen=True):
@@ -526,18 +519,9 @@ def plan_server_drill(
         return menu
 
     menu = draw_menu(wrong)
-    former_choices = wrong  # so that a script may name a cause that this menu omits
-    if spec.slug in _ORIGINAL_CAUSE_COUNTS and len(wrong) > _ORIGINAL_WRONG_COUNT:
-        if drill is None or not drill.code:
-            offered = [each for each in wrong if seed in _RESTORE_SEEDS or each.id != _RESTORES.get(spec.slug)]
-            menu = draw_menu(random.Random(f"{seed}/diagnoses").sample(offered, _ORIGINAL_WRONG_COUNT))
-        original = _list_original_wrong(spec)
-        # A script's phrase may be unique only in this menu, in that of 0.5.0, or among the diagnoses of 0.5.0.
-        menus = [{each.id: each.text for each in shown} for shown in (menu, draw_menu(original), [right, *original])]
-        former_choices = [
-            replace(choice, former_texts=tuple(texts.get(choice.id, "") for texts in menus))
-            for choice in (right, *wrong)
-        ]
+    if spec.slug in _SEEDED_CAUSE_COUNTS and len(wrong) > _SEEDED_WRONG_COUNT and not (drill and drill.code):
+        offered = [each for each in wrong if seed in _RESTORE_SEEDS or each.id != _RESTORES.get(spec.slug)]
+        menu = draw_menu(random.Random(f"{seed}/diagnoses").sample(offered, _SEEDED_WRONG_COUNT))
     count = max(batches or 2 * LEVELS[level].max_batches, BASELINE_BATCHES + 1)
     return Plan(
         spec.slug,
@@ -548,15 +532,5 @@ def plan_server_drill(
         right.text,
         choices=tuple(menu),
         root_cause_id=right.id,
-        former_choices=tuple(former_choices),
         cause=right.id,
     )
-
-
-def _list_original_wrong(spec: IncidentSpec) -> list[Choice]:
-    """Return the wrong diagnoses that a shipped drill had in 0.5.0."""
-    return [
-        _ORIGINAL_DIAGNOSES.get((spec.slug, diagnosis.id), Choice.from_diagnosis(diagnosis))
-        for index, diagnosis in enumerate(spec.drill.diagnoses)
-        if not diagnosis.right and (index < _ORIGINAL_CAUSE_COUNTS[spec.slug] or diagnosis.id.startswith("other-"))
-    ]

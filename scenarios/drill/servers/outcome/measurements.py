@@ -104,11 +104,6 @@ def _find_diagnostic_lines(cause: ServerCause, observation: BatchObservation) ->
                 yield from lines[first : last + 1]
 
 
-def is_evidence(cause: ServerCause, line: ObservedLine) -> bool:
-    """Return whether a line of an affected batch is a relevant pin."""
-    return _shows_cause(cause, line, APPLICATION) or _shows_symptom(cause, line, APPLICATION)
-
-
 def _shows_cause(cause: ServerCause, line: ObservedLine, request_log: str) -> bool:
     if line.process == CHANGE_LOG:
         return line.text == escape_line(cause.change)

@@ -10,12 +10,12 @@ import pytest
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.engine.batch_result import BatchResult
-from scenarios.drill.engine.factory import adapt_plan_to_script, create_session, load_drill_spec
+from scenarios.drill.engine.factory import create_session, load_drill_spec
 from scenarios.drill.engine.invitation import Invitation, list_invitations, publish_invitation
 from scenarios.drill.engine.plan import plan_incident_drill
 from scenarios.drill.engine.releases import planned_settings
 from scenarios.drill.engine.selection import find_seed, pick_cause
-from scenarios.drill.trainee.actions import DrillAction, Verb, select_choice
+from scenarios.drill.trainee.actions import parse_action
 from scenarios.spec.causes import cause_names, parse_assignments, spec_for_cause
 from tests.scenarios.drill.evaluation.strategies import list_releases
 from tests.scenarios.drill.test_shipped_drills import TEXT_CHARS_MAX
@@ -124,29 +124,12 @@ def test_trigger_is_listed_if_the_detail_question_asks_for_it():
     assert not any(plan(spec, seed).unlisted_settings for seed in range(10))
 
 
-@pytest.mark.parametrize("release", ["latest", "rel-40579", "rel-81993"])
-def test_script_with_a_rollback_keeps_the_releases_of_earlier_versions(release):
-    spec = load_drill_spec("one-quorum-stale", 0, "single_replica_reads")
-    current = plan(spec, 26353, 3)
-    adapted = adapt_plan_to_script(spec, current, (DrillAction(Verb.ROLLBACK, release),))
-    assert adapted != current
-    assert [(decoy.batch, decoy.change) for decoy in adapted.decoys] == [(5, "read_repair=off"), (4, "hints=memory")]
-    assert (adapted.trigger_release_ids, adapted.unlisted_settings) == (("rel-40579",), ())
-
-
-def test_script_can_roll_back_any_release_that_the_console_lists():
-    spec = load_drill_spec("stale-lock-holder", 0, "expired_lock")
-    for planned in (plan(spec, seed) for seed in range(10)):
-        assert adapt_plan_to_script(spec, planned, (DrillAction(Verb.ACKNOWLEDGE, ""),)) == planned
-        for decoy in planned.decoys:
-            script = (DrillAction(Verb.ROLLBACK, planned.release_id(decoy.change)),)
-            assert decoy.change in [one.change for one in adapt_plan_to_script(spec, planned, script).decoys]
-
-
 def test_reworded_cause_is_selected_by_its_former_text():
-    planned = plan(load_drill_spec("stale-lock-holder", 0, "expired_lock"), 26353, 3)
+    spec = load_drill_spec("stale-lock-holder", 0, "expired_lock")
+    planned = plan(spec, 26353, 3)
     assert "recheck" not in planned.root_cause
-    assert select_choice("no renewal or recheck", planned.choices, (), scripted=True).id == "expired_lock"
+    action = parse_action("diagnose no renewal or recheck", spec, planned.choices, scripted=True)
+    assert action.root_cause_id == "expired_lock"
 
 
 def test_seed_picks_each_cause_about_equally_often():

@@ -99,12 +99,13 @@ def test_own_change_shows_its_old_value_unless_that_reveals_the_cause(cause, fir
     assert [change.summary.partition(" (")[0] for change in session.changes] == [first, "idempotency: on → off"]
 
 
-def test_script_can_name_the_original_cause_by_its_own_text_in_a_drill_with_another_cause():
-    spec = load_drill_spec("double-refund", 3, "key_per_attempt")
-    plan = plan_drill(spec, 3, 2)
-    line = "at 3 diagnose crash between commit and response"
-    (action,) = parse_drill_script(line, "script", spec, plan.choices, plan.former_choices)
-    assert action.root_cause_id == "refund_retried"
+def test_only_a_script_can_name_a_diagnosis_that_the_menu_omits():
+    menu = plan_drill(SPEC, 3, 1).choices
+    omitted = next(each for each in SPEC.drill.diagnoses if each.id not in [choice.id for choice in menu])
+    for line in (f"diagnose {omitted.id}", f"diagnose {omitted.text}"):
+        assert parse_action(line, SPEC, menu, scripted=True).root_cause_id == omitted.id
+        with pytest.raises(UsageError, match="matches no root cause"):
+            parse_action(line, SPEC, menu)
 
 
 def test_restart_between_batches_is_accepted():

@@ -30,14 +30,14 @@ def test_exit_and_restart_are_logged_without_their_cause():
     assert not any(SECRET in text for _, text in lines)
 
 
-def test_stalled_disk_is_logged_as_a_symptom_that_matches_its_old_words():
+def test_stalled_disk_is_logged_as_a_symptom():
     view = healthy()
     observer = LabObserver()
     observer.begin(view)
     observer.update(fold_all(view, [DiskStalled(node="n2", at_us=view.now_us, duration_us=600 * MS)]))
     (line,) = observer.snapshot().lines
     assert line.text == "slow write: steps down: fsync pending for 600 ms"
-    assert line.mentions("disk stall: steps down: disk stalled for 600 ms")
+    assert not line.mentions("disk stall")
     assert _STALL_WORDS.search(ROLE_TEMPLATES[RoleEvent.STORAGE_STALLED])  # the reason for the resignation
 
 

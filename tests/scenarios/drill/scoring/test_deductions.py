@@ -41,7 +41,7 @@ def build_log(affected: str, script: str) -> DrillLog:
         batches.append(
             BatchResult(number, number > 2, began_s, began_s + 15, verdict, violations, settings, "", truth=truth)
         )
-    actions = parse_drill_script(script.replace("; ", "\n"), "script", SPEC, PLAN.choices, PLAN.former_choices)
+    actions = parse_drill_script(script.replace("; ", "\n"), "script", SPEC, PLAN.choices)
     records = tuple(ActionRecord(PAGE_S + action.at_s, action) for action in actions)
     return DrillLog(
         PLAN, tuple(batches), records, (AlertFired("Alert", PAGE_S, 1, ""),), 10, rules_version=3, rubric=RUBRIC

@@ -35,7 +35,7 @@ def test_seeds_keep_the_drills_of_0_7_0(monkeypatch):
         for cause, is_scripted in (("", False), ("", True), ("deleted_rows", False)):
             drill = load_server_drill("postgres", seed, cause, is_scripted=is_scripted)
             menu = plan(drill)
-            shown = (menu.choices, menu.former_choices, drill.cause.change, drill.file.other_changes)
+            shown = (menu.choices, drill.cause.change, drill.file.other_changes)
             digest.update(msgspec.json.encode((menu.cause, shown, drill.cause.detail, list_detail_candidates(drill))))
     assert digest.hexdigest()[:16] == "5ac1d40e3346ffc9"
 

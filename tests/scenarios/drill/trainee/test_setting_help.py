@@ -35,7 +35,7 @@ def test_help_that_relies_on_the_order_of_values_is_detected() -> None:
     assert list_unnamed_values(setting) == ["any"]
 
 
-def test_log_shows_the_display_name_of_a_field_and_also_matches_its_stored_name() -> None:
+def test_log_shows_the_display_name_of_a_field() -> None:
     value = {"service": "svc-1", "asks": "kv5", "told": 0}
     record = {"time": 1, "index": 1, "type": "invoke", "f": "get", "value": value}
     observer = RunObserver(STALE_READ)
@@ -43,6 +43,4 @@ def test_log_shows_the_display_name_of_a_field_and_also_matches_its_stored_name(
     observation = observer.snapshot()
     (line,) = observation.lines
     assert line.text.endswith("service=svc-1 first_endpoint=kv5 min_version=0")
-    for phrase in ("first_endpoint=kv5", "svc-1 asks=kv5", "told=0 req=fleet-0001"):
-        assert line.mentions(phrase)
-        assert observation.search_lines(phrase) == (line,)
+    assert observation.search_lines("first_endpoint=kv5") == (line,)

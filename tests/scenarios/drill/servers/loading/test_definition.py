@@ -9,7 +9,7 @@ from cluster.runtime.platform import namespaces
 from scenarios.drill.engine.factory import load_drill_spec, plan_drill
 from scenarios.drill.servers.loading.causes_file import fill_placeholders, read_causes_file
 from scenarios.drill.servers.loading.definition import build_spec, load_server_drill
-from scenarios.drill.trainee.actions import parse_drill_script, select_choice
+from scenarios.drill.trainee.actions import parse_drill_script
 from tests.namespaces import needs_namespaces
 from tests.programs import needs
 from tests.scenarios.drill.servers.files import CAUSES, SERVERS, write_drill
@@ -110,17 +110,6 @@ def test_seed_of_a_script_keeps_its_cause_and_its_place_in_the_menu():
         ("min_replicas", 4),
         ("replica_auth", 0),
     ]
-
-
-@needs("redis-server", "redis-cli")
-def test_phrase_of_a_script_keeps_its_diagnosis():
-    spec = build_spec(load_server_drill("redis", 1, is_scripted=True))
-    plan = plan_drill(spec, 1, 2)
-    phrases = ("never", "sentinels", "blocks all")  # the first two now match two causes, and the last matches none
-    chosen = [select_choice(phrase, plan.choices, plan.former_choices, scripted=True).id for phrase in phrases]
-    assert chosen == ["maxmemory", "sentinel_quorum", "other-1"]
-    with pytest.raises(UsageError, match=r"matches \d root causes"):
-        select_choice("the", plan.choices, plan.former_choices, scripted=True)
 
 
 @needs("redis-server")
