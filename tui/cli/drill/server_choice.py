@@ -68,15 +68,7 @@ def choose_server_drill(
     def load(setup: Setup) -> ServerDrill:
         if seed is not None or cause.lower() not in ("", RANDOM_CAUSE):
             is_new_seed = seed is None and not has_script  # newer causes could make a script's phrases ambiguous
-            return load_server_drill(
-                source,
-                effective_seed,
-                cause,
-                family=family,
-                is_scripted=has_script,
-                is_new_seed=is_new_seed,
-                setup=setup,
-            )
+            return load_server_drill(source, effective_seed, cause, family=family, is_new_seed=is_new_seed, setup=setup)
         history = [] if cause else load_all(drills_home())[0]
         return load_next_drill(source, history, effective_seed, family, setup)
 

@@ -81,9 +81,6 @@ _CODED_CAUSE_COUNTS: Final = {"postgres-drill": 16}
 _SEEDED_WRONG_COUNT: Final = 7  # a seed without a code builds its menu from a sample of this many wrong diagnoses
 _RESTORE_SEEDS: Final = range(71_000, 75_000)
 _RESTORES: Final = {"postgres-drill": "deleted_rows", "redis-drill": "damaged_aof", "etcd-drill": "lost_majority"}
-# A script for 0.5.0 can depend on the cause that its seed picks, and on that cause's letter in the menu. These are the
-# numbers of causes and of wrong diagnoses that the shipped drills had then.
-_ORIGINAL_CAUSE_COUNTS: Final = {"postgres-drill": 5, "redis-drill": 5, "etcd-drill": 4, "patroni-drill": 4}
 
 
 class Setup(msgspec.Struct, frozen=True):
@@ -172,14 +169,12 @@ def load_server_drill(
     cause: str = "",
     *,
     family: str = "",
-    is_scripted: bool = False,
     is_new_seed: bool = False,
     setup: Setup = NO_SETUP,
 ) -> ServerDrill:
     """Load a shipped system or a pair of files. `cause` is a name or a code; without one, the seed picks the cause.
 
     With `is_new_seed`, the user did not give the seed, so the drill may differ from that of earlier releases.
-    With `is_scripted`, the seed picks only among a shipped system's original causes.
 
     Raise `UsageError` for an invalid file or cause, and `EnvironmentFailed` if a program is missing, or if this
     machine cannot run the cause.
@@ -222,7 +217,7 @@ def load_server_drill(
         subject = f"the cause {cause}" if requested else "the drill"
         raise EnvironmentFailed(f"{subject} cannot run here: {unavailable[candidates[0]]}")
     if is_shipped and not (has_code or requested):
-        names = _list_seeded_causes(slug, names, seed, is_scripted=is_scripted)
+        names = [name for name in names if seed in _RESTORE_SEEDS or name != _RESTORES.get(slug)]
     cause = _draw_cause(file, names, seed)
     code = _encode_cause(cause, len(file.cause), seed) if has_code else ""
 
@@ -371,12 +366,6 @@ def _list_drawn_causes(file: CausesFile, family: str, own_causes: Sequence[str])
     """Prefer the causes that a file adds. The shipped ones would crowd them out, and only serve as wrong diagnoses."""
     names = file.list_family(family)
     return [name for name in names if name in own_causes] or names
-
-
-def _list_seeded_causes(slug: str, names: list[str], seed: int, *, is_scripted: bool) -> list[str]:
-    if is_scripted:
-        return names[: _ORIGINAL_CAUSE_COUNTS[slug]]
-    return [name for name in names if seed in _RESTORE_SEEDS or name != _RESTORES.get(slug)]
 
 
 def _draw_cause(file: CausesFile, names: Sequence[str], seed: int) -> str:

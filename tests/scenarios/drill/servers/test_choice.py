@@ -32,12 +32,12 @@ def test_seeds_keep_the_drills_of_0_7_0(monkeypatch):
     monkeypatch.setattr(definition, "explain_unavailable", lambda *requirements: "")
     digest = hashlib.sha256()
     for seed in range(70_994, 71_006):
-        for cause, is_scripted in (("", False), ("", True), ("deleted_rows", False)):
-            drill = load_server_drill("postgres", seed, cause, is_scripted=is_scripted)
+        for cause in ("", "deleted_rows"):
+            drill = load_server_drill("postgres", seed, cause)
             menu = plan(drill)
             shown = (menu.choices, drill.cause.change, drill.file.other_changes)
             digest.update(msgspec.json.encode((menu.cause, shown, drill.cause.detail, list_detail_candidates(drill))))
-    assert digest.hexdigest()[:16] == "5ac1d40e3346ffc9"
+    assert digest.hexdigest()[:16] == "49eb0351f2e2d748"
 
 
 @pytest.mark.exhaustive

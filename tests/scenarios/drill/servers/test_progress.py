@@ -72,7 +72,15 @@ def test_code_repeats_the_unseen_cause_and_its_menu(save_history, has_script):
     assert (drill.seed, drill.cause_name) == (1, unseen)
     repeated = choose_server_drill("redis", 1, 1, drill.code, has_script=has_script)
     assert (repeated.file, plan(repeated)) == (drill.file, plan(drill))
-    assert load_server_drill("redis", drill.seed, is_scripted=True).cause_name in seen[:5]  # as in earlier releases
+
+
+@needs("redis-server", "redis-cli")
+def test_script_and_person_get_the_same_cause_from_a_seed():
+    def choose(has_script):
+        return [choose_server_drill("redis", seed, seed, "", has_script=has_script).cause_name for seed in range(12)]
+
+    assert choose(has_script=True) == choose(has_script=False)
+    assert {*choose(has_script=True)} - {*REDIS_CAUSES[:5]}, "the seeds must reach the later causes too"
 
 
 @needs("redis-server", "redis-cli")

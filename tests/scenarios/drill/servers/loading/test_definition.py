@@ -100,18 +100,6 @@ def test_released_seed_keeps_its_cause_and_its_menu():
     ]
 
 
-@needs("redis-server", "redis-cli")
-def test_seed_of_a_script_keeps_its_cause_and_its_place_in_the_menu():
-    drills = [load_server_drill("redis", seed, is_scripted=True) for seed in range(4)]
-    plans = [plan_drill(build_spec(drill), drill.seed, 2) for drill in drills]
-    assert [(plan.cause, plan.choice_texts.index(plan.root_cause)) for plan in plans] == [
-        ("failing_snapshot", 5),
-        ("maxmemory", 5),
-        ("min_replicas", 4),
-        ("replica_auth", 0),
-    ]
-
-
 @needs("redis-server")
 @needs_namespaces
 def test_seed_keeps_its_cause_unless_it_draws_one_with_requirements(tmp_path, monkeypatch):
