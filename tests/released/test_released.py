@@ -23,7 +23,8 @@ from cluster.user_systems.workloads import WORKLOADS
 from scenarios.drill import effects
 from scenarios.drill.report import saved_drill
 from scenarios.drill.servers.loading.causes_file import read_causes_file
-from scenarios.drill.servers.loading.definition import build_spec, load_server_drill, plan_server_drill
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.planning import build_spec, plan_server_drill
 from scenarios.drill.trainee.actions import parse_drill_script
 from scenarios.packs.registry import REGISTRY
 from scenarios.talks.loading import load_talk

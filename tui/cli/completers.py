@@ -14,7 +14,7 @@ lazy from cluster.server_file.loading import is_server_file
 lazy from cluster.sim.setup import FAULTS, display_fault_kind
 lazy from scenarios.catalog import builtin_summaries, find_entry, load_pack_specs, resolve_incident
 lazy from scenarios.drill.servers.loading.causes_file import read_causes_file
-lazy from scenarios.drill.servers.loading.definition import find_files
+lazy from scenarios.drill.servers.loading.files import find_files
 lazy from scenarios.drill.servers.loading.systems import SYSTEMS
 lazy from scenarios.spec.causes import RANDOM_CAUSE, cause_names
 lazy from scenarios.talks.loading import SHIPPED_TALKS

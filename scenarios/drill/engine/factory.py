@@ -32,8 +32,9 @@ from scenarios.drill.lab.truth import build_lab_rubric
 from scenarios.drill.scoring.impact_units import describe_batch_for_console
 from scenarios.drill.scoring.rubric import build_rubric
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.servers.loading.definition import ServerDrill, plan_server_drill
+from scenarios.drill.servers.loading.model import ServerDrill
 from scenarios.drill.servers.outcome.measurements import OUTAGE_GAP_S
+from scenarios.drill.servers.planning import plan_server_drill
 from scenarios.drill.trainee.actions import SERVER_FAMILY, DrillAction, Verb
 from scenarios.drill.trainee.console import Console
 from scenarios.drill.trainee.text_prompt import TextPrompt

@@ -3,7 +3,7 @@
 import random
 from typing import NamedTuple
 
-from scenarios.drill.servers.loading.definition import ServerDrill
+from scenarios.drill.servers.loading.model import ServerDrill
 
 CHANGES_SHOWN = 3
 CHANGE_GAP_S = 1.5  # the console shows whole seconds, so two changes that are this far apart never share a time

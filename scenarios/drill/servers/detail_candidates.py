@@ -1,6 +1,6 @@
 """Lists the answers to a server drill's detail question that a trainee could guess."""
 
-from scenarios.drill.servers.loading.definition import ServerDrill
+from scenarios.drill.servers.loading.model import ServerDrill
 
 
 def list_detail_candidates(drill: ServerDrill) -> tuple[tuple[str, ...], ...]:

@@ -38,7 +38,7 @@ from scenarios.drill.servers.comparison.recorder import list_scripts
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.incident import Incident
 from scenarios.drill.servers.loading.causes_file import ServerCause
-from scenarios.drill.servers.loading.definition import BASELINE_BATCHES, ServerDrill
+from scenarios.drill.servers.loading.model import BASELINE_BATCHES, ServerDrill
 from scenarios.drill.servers.objective import is_spoiled_by_stalls, judge_requests
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.orders.order_traffic import OrderTraffic

@@ -10,7 +10,9 @@ from cluster.core.errors import EnvironmentFailed
 from scenarios.drill.report.lasting_changes import ChangeCount, count_lasting_changes
 from scenarios.drill.report.saved_drill import SavedDrill
 from scenarios.drill.servers.loading.causes_file import read_causes_file
-from scenarios.drill.servers.loading.definition import NO_SETUP, ServerDrill, Setup, find_files, load_server_drill
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.loading.files import find_files
+from scenarios.drill.servers.loading.model import NO_SETUP, ServerDrill, Setup
 from scenarios.drill.servers.loading.systems import SYSTEMS, normalize_system
 
 _EASIEST_FIRST = ("redis", "postgres", "etcd", "patroni")  # Patroni builds on PostgreSQL and etcd

@@ -19,8 +19,8 @@ from scenarios.drill.engine.server_outcome import TrialResult
 from scenarios.drill.report.debrief.repairs import describe_failover, describe_trial
 from scenarios.drill.servers.driver import ServerDriver
 from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS
-from scenarios.drill.servers.loading.definition import BASELINE_BATCHES, ServerDrill
-from scenarios.drill.servers.orders.application import APPLICATION
+from scenarios.drill.servers.loading.model import BASELINE_BATCHES, ServerDrill
+from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.outcome.measurements import ALERT_LOG
 from scenarios.drill.servers.outcome.trial import HOST_OVERLOADED
 

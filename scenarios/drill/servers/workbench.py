@@ -11,9 +11,9 @@ from cluster.lab.session.live import LiveSession
 from cluster.server_file.passwords import mask_credentials
 from cluster.telemetry.specs import LabSpec
 from scenarios.drill.servers.loading.causes_file import fill_placeholders
-from scenarios.drill.servers.loading.definition import ServerDrill
 from scenarios.drill.servers.loading.jobs import install_tasks
-from scenarios.drill.servers.orders.application import APPLICATION
+from scenarios.drill.servers.loading.model import ServerDrill
+from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.shell import shells, workspace
 from scenarios.drill.servers.shell.operations import ROUTES, list_infrastructure
 

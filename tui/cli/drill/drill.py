@@ -56,7 +56,7 @@ lazy from scenarios.drill.report.debrief.timeline import format_repeat_command
 lazy from scenarios.drill.report.history import load_all
 lazy from scenarios.drill.report.saved_drill import QUIT
 lazy from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
-lazy from scenarios.drill.servers.loading.definition import build_spec
+lazy from scenarios.drill.servers.planning import build_spec
 lazy from scenarios.drill.servers.shell.guard import run_shell
 lazy from scenarios.drill.servers.shell.shells import find_drill
 lazy from scenarios.run.runner import choose_seed
@@ -67,7 +67,7 @@ lazy from tui.modes.drill.run import DrillOptions
 
 if TYPE_CHECKING:
     from scenarios.drill.engine.plan import Plan
-    from scenarios.drill.servers.loading.definition import ServerDrill
+    from scenarios.drill.servers.loading.model import ServerDrill
     from scenarios.drill.trainee.actions import DrillAction
     from tui.web.settings import ShareSettings
 

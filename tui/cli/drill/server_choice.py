@@ -18,14 +18,13 @@ from tui.cli.user_paths import drills_home
 lazy from cluster.user_systems.server_spec import reject_masked_params
 lazy from scenarios.drill.report.history import load_all
 lazy from scenarios.drill.servers.loading.definition import (
-    Setup,
     build_survey_lab,
-    find_files,
-    has_causes_file,
     load_server_drill,
     uses_drivers,
     write_causes,
 )
+lazy from scenarios.drill.servers.loading.files import find_files, has_causes_file
+lazy from scenarios.drill.servers.loading.model import Setup
 lazy from scenarios.drill.servers.own.baseline import Baseline, RouteUsage, TableUsage
 lazy from scenarios.drill.servers.own.calls import Route
 lazy from scenarios.drill.servers.own.preparation import prepare_drill
@@ -35,7 +34,7 @@ lazy from tui.cli.launcher_name import with_launcher_name
 lazy from tui.cli.own.lab_spec import parse_param
 
 if TYPE_CHECKING:
-    from scenarios.drill.servers.loading.definition import ServerDrill
+    from scenarios.drill.servers.loading.model import ServerDrill
 
 
 def choose_next_system() -> str | None:
@@ -124,7 +123,8 @@ def prepare_servers(
         return load(setup)
     if before_start is not None:
         before_start(setup)
-    return asyncio.run(prepare_drill(source, setup, load, print_progress, tries=tries))
+    lab = build_survey_lab(source, setup)
+    return asyncio.run(prepare_drill(source, setup, lab, load, print_progress, tries=tries))
 
 
 def save_causes(source: str, seed: int, params: Sequence[str]) -> None:

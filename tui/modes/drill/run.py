@@ -48,8 +48,10 @@ from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import HINT_COST
 from scenarios.drill.scoring.targets import target_times
-from scenarios.drill.servers.loading.definition import ServerDrill, build_spec
+from scenarios.drill.servers.loading.definition import build_survey_lab
+from scenarios.drill.servers.loading.model import ServerDrill
 from scenarios.drill.servers.own.preparation import prepare_drill
+from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.servers.progress import load_next_drill
 from scenarios.drill.trainee.actions import LineId, Verb, parse_action
 from scenarios.drill.trainee.completion import complete_line, explain_line
@@ -262,7 +264,8 @@ class DrillRun:
         if last.baseline is None:
             return load(last.setup)
         self._show(replace(NO_DRILL, has_shell=True))  # trying a cause takes several seconds
-        return await prepare_drill(last.source, last.setup, load, lambda text: None)
+        lab = build_survey_lab(last.source, last.setup)
+        return await prepare_drill(last.source, last.setup, lab, load, lambda text: None)
 
     def _show(self, view: DrillView) -> None:
         self.view = view

@@ -20,7 +20,6 @@ from scenarios.drill.servers.orders.ledger import Ledger
 from scenarios.drill.servers.orders.pool import Pool
 from scenarios.drill.servers.traffic import FAILED_SHARE_MAX, LATENCY_MAX_S, Request
 
-APPLICATION: Final = "app"  # its name in the logs
 OBJECTIVE: Final = (
     f"{1 - FAILED_SHARE_MAX:.0%} of requests succeed within {LATENCY_MAX_S:g} s, and no acknowledged order is lost"
 )

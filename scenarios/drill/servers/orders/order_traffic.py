@@ -10,8 +10,9 @@ from msgspec.structs import replace
 
 from scenarios.drill.engine.server_outcome import Damage, Inspection, ServerOutcome
 from scenarios.drill.servers.loading.causes_file import INVENTED_ORDERS
-from scenarios.drill.servers.loading.definition import ServerDrill
-from scenarios.drill.servers.orders.application import APPLICATION, Application
+from scenarios.drill.servers.loading.model import ServerDrill
+from scenarios.drill.servers.log_names import APPLICATION
+from scenarios.drill.servers.orders.application import Application
 from scenarios.drill.servers.orders.deployment import Deployment
 from scenarios.drill.servers.orders.ledger import Ledger
 from scenarios.drill.servers.outcome import measurements

@@ -11,7 +11,7 @@ from cluster.user_systems.servers.matching import search
 from scenarios.drill.engine.server_outcome import DataLoss, Outage
 from scenarios.drill.scoring.ground_truth import EvidenceExample, GroundTruth
 from scenarios.drill.servers.loading.causes_file import ServerCause
-from scenarios.drill.servers.orders.application import APPLICATION
+from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.orders.ledger import LostOrders
 from scenarios.drill.servers.traffic import Request
 from scenarios.drill.trainee.log_lines import ObservedLine
@@ -20,7 +20,6 @@ from scenarios.drill.trainee.observations import BatchObservation
 ALERT_LOG = "alerts"
 CHANGE_LOG = "changes"
 SHELL_LOG = "shell"
-REQUEST_LOG = "requests"  # of a team's own application, which may have a program named `app`
 OUTAGE_GAP_S = 3.0  # an outage has ended after this long without a failure
 # In the shell, each line of a log that faultline itself writes begins with this. grep may add a file's name.
 _LOG_FILE_PREFIX = re.compile(r"^(?:\S+\.log:)?\d+\.\d{3} s (?P<level>[A-Z]+) ")

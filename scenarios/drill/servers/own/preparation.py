@@ -16,12 +16,14 @@ from cluster.lab.session.commander import LabCommander
 from cluster.server_file.model import ServerFile
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING, RequestsLogged
 from cluster.telemetry.events import Event
+from cluster.telemetry.specs import LabSpec
 from cluster.text.escaping import escape_line
 from cluster.user_systems.application.redirects import describe_lasting_redirect
 from scenarios.drill.engine.journal import Listener
 from scenarios.drill.servers.alerts import ServerAlertMonitor
-from scenarios.drill.servers.loading.definition import ServerDrill, Setup, build_survey_lab, find_files, has_causes_file
+from scenarios.drill.servers.loading.files import find_files, has_causes_file
 from scenarios.drill.servers.loading.jobs import TASK_FILE
+from scenarios.drill.servers.loading.model import ServerDrill, Setup
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.own.baseline import Baseline, measure_baseline
 from scenarios.drill.servers.own.calls import Call, CallLog
@@ -44,16 +46,16 @@ Loader = Callable[[Setup], ServerDrill]
 
 
 async def prepare_drill(
-    source: str, setup: Setup, load: Loader, report: Listener, *, tries: bool = True
+    source: str, setup: Setup, spec: LabSpec, load: Loader, report: Listener, *, tries: bool = True
 ) -> ServerDrill:
     """Measure the application's baseline, unless `setup` has it, and return the drill that `load` chooses.
 
-    With `tries`, a generated cause has been shown to page. Raise `UsageError` if the application is unsuitable.
+    `spec` is the lab from `build_survey_lab`. With `tries`, a generated cause has been shown to page. Raise
+    `UsageError` if the application is unsuitable.
     """
     must_try = tries and not has_causes_file(source)
     if setup.baseline is not None and not must_try:
         return load(setup)
-    spec = build_survey_lab(source, setup)
     assert spec.user_nodes is not None
     assert spec.user_nodes.servers is not None
     origin = f", with the causes in {find_files(source)[1]}" if has_causes_file(source) else ""

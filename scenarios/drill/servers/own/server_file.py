@@ -12,7 +12,8 @@ from cluster.server_file.errors import ServerFileError
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.presets import PRESETS
 from scenarios.drill.servers.loading.causes_file import CausesFile
-from scenarios.drill.servers.outcome.measurements import ALERT_LOG, CHANGE_LOG, REQUEST_LOG, SHELL_LOG
+from scenarios.drill.servers.log_names import REQUEST_LOG
+from scenarios.drill.servers.outcome.measurements import ALERT_LOG, CHANGE_LOG, SHELL_LOG
 from scenarios.drill.servers.own.checks import WITHIN_MAX_S
 
 _DRIVER_ADVICE = "add a [server.NAME] with driver = true that sends requests in an endless loop"

@@ -21,8 +21,9 @@ from cluster.telemetry.event_types.traffic import RequestsLogged
 from cluster.telemetry.events import Event
 from scenarios.drill.engine.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
 from scenarios.drill.servers.alerts import WORK_STALLED
+from scenarios.drill.servers.log_names import REQUEST_LOG
 from scenarios.drill.servers.outcome.final_steps import FinalSteps
-from scenarios.drill.servers.outcome.measurements import ALERT_LOG, REQUEST_LOG
+from scenarios.drill.servers.outcome.measurements import ALERT_LOG
 from scenarios.drill.servers.own.baseline import Baseline
 from scenarios.drill.servers.own.calls import Call, CallLog, Route
 from scenarios.drill.servers.own.checks import run_checks

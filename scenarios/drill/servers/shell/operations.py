@@ -17,7 +17,7 @@ from cluster.telemetry.event_types.servers import ServerInfo
 from cluster.telemetry.queries.roster import find_running_leader
 from cluster.text.columns import align_columns
 from cluster.text.escaping import escape_line
-from scenarios.drill.servers.orders.application import APPLICATION
+from scenarios.drill.servers.log_names import APPLICATION
 from scenarios.drill.servers.shell import firewall
 from scenarios.drill.servers.shell.volumes import Volumes
 from scenarios.drill.servers.traffic import ShellCommand

@@ -9,7 +9,9 @@ import pytest
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.drill.servers.detail_candidates import list_detail_candidates
 from scenarios.drill.servers.loading import definition
-from scenarios.drill.servers.loading.definition import build_spec, load_server_drill, plan_server_drill
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.loading.files import find_files
+from scenarios.drill.servers.planning import build_spec, plan_server_drill
 from tests.programs import needs
 from tests.scenarios.drill.servers.files import CAUSES, write_drill
 
@@ -44,7 +46,7 @@ def test_seeds_keep_the_drills_of_0_7_0(monkeypatch):
 @needs("postgres")
 def test_every_cause_is_a_wrong_entry_for_some_new_seed():
     drills = [load_server_drill("postgres", seed, "read_only", is_new_seed=True) for seed in range(16)]
-    tables = msgspec.toml.decode(Path(definition.find_files("postgres")[1]).read_text())["cause"]
+    tables = msgspec.toml.decode(Path(find_files("postgres")[1]).read_text())["cause"]
     assert {choice.id for drill in drills for choice in plan(drill).choices} >= tables.keys()
 
 
@@ -94,5 +96,5 @@ def test_server_file_and_causes_file_find_each_other_in_any_letter_case(tmp_path
     for path in paths:
         path.touch()
     for path in paths:
-        found = definition.find_files(str(path))
+        found = find_files(str(path))
         assert all(map(Path.samefile, paths, found, strict=True))

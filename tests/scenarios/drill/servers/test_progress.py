@@ -11,7 +11,9 @@ from scenarios.drill.engine.server_outcome import ServerOutcome
 from scenarios.drill.report.history import save
 from scenarios.drill.report.saved_drill import QUIT
 from scenarios.drill.servers.loading.causes_file import read_causes_file
-from scenarios.drill.servers.loading.definition import build_spec, find_files, load_server_drill
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.loading.files import find_files
+from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.servers.progress import Progress, list_next_causes, summarize_progress
 from tests.programs import needs
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, build_drill

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.servers.loading.definition import Setup, write_causes
+from scenarios.drill.servers.loading.definition import write_causes
+from scenarios.drill.servers.loading.model import Setup
 from scenarios.drill.servers.own import generator
 from tests.programs import needs
 from tests.scenarios.drill.servers.own.applications import STORE

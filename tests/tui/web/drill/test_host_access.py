@@ -11,7 +11,8 @@ from cluster.core.errors import UsageError
 from scenarios.drill.engine import team
 from scenarios.drill.engine.team import NotPermitted, Team
 from scenarios.drill.servers.driver import ServerDriver
-from scenarios.drill.servers.loading.definition import build_spec, load_server_drill
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.trainee.actions import DrillAction
 from scenarios.drill.trainee.observations import BatchObservation, ObservedProcess
 from tests.programs import needs

@@ -8,7 +8,8 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform import namespaces
 from scenarios.drill.engine.factory import load_drill_spec, plan_drill
 from scenarios.drill.servers.loading.causes_file import fill_placeholders, read_causes_file
-from scenarios.drill.servers.loading.definition import build_spec, load_server_drill
+from scenarios.drill.servers.loading.definition import load_server_drill
+from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.trainee.actions import parse_drill_script
 from tests.namespaces import needs_namespaces
 from tests.programs import needs

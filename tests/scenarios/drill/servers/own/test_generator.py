@@ -5,15 +5,11 @@ import re
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.drill.servers.loading.definition import (
-    Setup,
-    build_spec,
-    build_survey_lab,
-    load_server_drill,
-    write_causes,
-)
+from scenarios.drill.servers.loading.definition import build_survey_lab, load_server_drill, write_causes
+from scenarios.drill.servers.loading.model import Setup
 from scenarios.drill.servers.own.calls import Call, Kind, Route
 from scenarios.drill.servers.own.preparation import _describe_hang, _judge_requests
+from scenarios.drill.servers.planning import build_spec
 from scenarios.drill.trainee.shell_effects import is_read_only
 from tests.programs import needs
 from tests.scenarios.drill.servers.own.applications import ORDER, STORE, build_baseline, build_call, build_record
