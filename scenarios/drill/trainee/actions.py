@@ -365,14 +365,13 @@ def _select_choice(argument: str, choices: Sequence[Choice], spec: IncidentSpec,
     by_former_text = [
         choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.former_texts)
     ]
-    # A typed phrase is matched against the current wordings first. A script may predate a rewording, so its phrase is
-    # matched against the former wordings first.
     searches = [_match_id(phrase, choices), by_text or by_former_text]
-    if scripted:
+    if scripted:  # it may predate a rewording, but a phrase that fits one entry of today's menu means that entry
         known = [*map(Choice.from_diagnosis, spec.drill.diagnoses), FALSE_ALARM]
         searches = [
             _match_id(phrase, choices),
             _match_id(phrase, known),
+            by_text,
             *_match_former_texts(phrase, choices),
             by_text or _match_text(phrase, known),
             *_match_former_texts(phrase, known),

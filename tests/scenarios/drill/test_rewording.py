@@ -70,12 +70,12 @@ def test_every_wrong_answer_of_a_stored_lab_drill_is_explained():
         assert explanations.count("") == 1  # the false alarm
 
 
-def test_script_prefers_former_wording_and_console_prefers_current_text():
+def test_current_text_is_preferred_to_a_former_wording():
     card = load_incident(SLUG).spec
     choices = (Choice("pause", "process pause", ("a slow holder",)), Choice("disk", "slow disk", ("a full disk",)))
-    assert parse_drill_script("diagnose slow", "script", card, choices)[0].root_cause_id == "pause"
+    assert parse_drill_script("diagnose slow", "script", card, choices)[0].root_cause_id == "disk"
     assert parse_action("diagnose slow", card, choices).root_cause_id == "disk"
-    assert parse_drill_script("diagnose process", "script", card, choices)[0].root_cause_id == "pause"
+    assert parse_drill_script("diagnose holder", "script", card, choices)[0].root_cause_id == "pause"
     assert parse_action("diagnose holder", card, choices).root_cause_id == "pause"
 
 
