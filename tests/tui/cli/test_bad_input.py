@@ -124,7 +124,7 @@ def test_oversized_drill_script_exits_2(tmp_path, capsys, script):
 
 @pytest.mark.parametrize(("script", "warned"), [("", True), ("# comment\n\n", True), ("at 1 take", False)])
 def test_empty_drill_script_gives_a_warning(tmp_path, capsys, monkeypatch, script, warned):
-    monkeypatch.setattr("tui.cli.drill.drill.run_text_drill", lambda *args, **options: GOOD)
+    monkeypatch.setattr("tui.cli.drill.running.run_text_drill", lambda *args, **options: GOOD)
     (tmp_path / "script.txt").write_text(script)
     assert run(["drill", "stale-lock-holder", "--script", str(tmp_path / "script.txt")]) == UNKNOWN  # nothing ran
     assert ("script.txt: the drill script has no commands" in capsys.readouterr().err) is warned

@@ -1,7 +1,6 @@
 """`faultline drill SLUG`: run an on-call drill on the incident named SLUG, and print the score.
 
-This module validates the options and picks the interface: `full_screen`, `text_mode`, or `share` for a team in
-browsers.
+This module declares the options and chooses the drill. `option_checks` validates them, and `running` runs the drill.
 
 `--join` connects to another terminal's drill, or continues an interrupted one from its *checkpoint* (saved state):
 
@@ -12,69 +11,50 @@ browsers.
 """
 
 import sys
-from collections.abc import Callable
-from contextlib import nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Literal, get_args
+from typing import TYPE_CHECKING, get_args
 
 import click
 
 from cluster.core.errors import UsageError
 from scenarios.run.time_scale import measure_scale
 from tui.cli.completers import THEME_OPTION, complete, list_causes, list_incidents, list_systems
-from tui.cli.drill.choice import (
-    DEFAULT_LEVEL,
-    choose_incident,
-    is_newcomer,
-    is_server_system,
+from tui.cli.drill.choice import DEFAULT_LEVEL, choose_incident, is_newcomer, is_server_system
+from tui.cli.drill.option_checks import (
+    JoinRole,
+    check_choice_for_role,
+    check_resumed_slug,
+    check_rules,
+    check_share_options,
+    normalize_name,
+    reject_parameters,
+    reject_trainee_options,
+    select_servers,
 )
-from tui.cli.drill.full_screen import run_full_screen_drill, supports_full_screen
-from tui.cli.drill.output import ResultSink, is_background_job, stdout_on_terminal
+from tui.cli.drill.output import ResultSink, is_background_job
+from tui.cli.drill.running import host_team_drill_and_report, run_solo_drill_and_report
 from tui.cli.drill.script import DrillScript
 from tui.cli.drill.server_choice import choose_next_system, choose_server_drill, save_causes
-from tui.cli.drill.text_mode import run_text_drill
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
-from tui.cli.incident.options import (
-    ensure_runs_dir,
-    print_progress,
-    print_result,
-    probe_backends,
-    run_options,
-)
-from tui.cli.launcher_name import with_launcher_name
-from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_metrics_server
+from tui.cli.exits import GOOD
+from tui.cli.incident.options import ensure_runs_dir, probe_backends, run_options
+from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics
 from tui.cli.option_groups import SHARE_FLAGS, GroupedCommand
 from tui.cli.share_options import share_options
 from tui.cli.user_paths import drills_home, effects_home
-lazy from cluster.text.escaping import CONTROL_CHARACTER
-lazy from cluster.text.plaintext import UNDECODABLE_BYTE
-lazy from scenarios.catalog import find_entry, pack_directory, resolve_incident
+lazy from scenarios.catalog import resolve_incident
 lazy from scenarios.drill.engine.factory import plan_drill
 lazy from scenarios.drill.engine.resumable import ClaimedCheckpoint
-lazy from scenarios.drill.engine.team import Team
-lazy from scenarios.drill.report.debrief.timeline import format_repeat_command
-lazy from scenarios.drill.report.history import load_all
-lazy from scenarios.drill.report.saved_drill import QUIT
-lazy from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 lazy from scenarios.drill.servers.planning import build_spec
 lazy from scenarios.drill.servers.shell.guard import run_shell
 lazy from scenarios.drill.servers.shell.shells import find_drill
 lazy from scenarios.run.runner import choose_seed
 lazy from tui.cli.drill.join import find_drill_for_trainee, find_invited_cause, invite_trainee, join_drill
-lazy from tui.cli.drill.report import build_drill_json, format_drill_report
-lazy from tui.cli.drill.share import build_team, host_team_drill
 lazy from tui.modes.drill.run import DrillOptions
 
 if TYPE_CHECKING:
-    from scenarios.drill.engine.plan import Plan
     from scenarios.drill.servers.loading.model import ServerDrill
-    from scenarios.drill.trainee.actions import DrillAction
     from tui.web.settings import ShareSettings
 
-# The role in which a user joins a drill.
-JoinRole = Literal["trainee", "instructor", "observer"]
-NAME_CHARS_MAX = 60
-_QUIT_NOTICE = "The drill was ended early and saved. To see the answer: faultline drills --postmortem"
 
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
 _FAMILY_HELP = (
@@ -92,8 +72,6 @@ _SERVERS_HELP = (
 _SAVE_CAUSES_HELP = (
     "Instead of running a drill on your application, save its generated outages as NAME.causes.toml, to edit and keep."
 )
-# The parameters that do not apply to a server drill.
-_NOT_WITH_SERVERS = ("any_incident", "lab", "role", "backends", "runs")
 _WITH_SAVE_CAUSES = ("saves_causes", "slug", "servers", "param", "seed")
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee, who is not "
@@ -155,11 +133,6 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
     return text if not text or ctx.resilient_parsing or is_server_system(text) else resolve_incident(text)
 
 
-def _check_rules(ctx: click.Context, param: click.Parameter, version: int | None) -> None:
-    if version is not None and version != CURRENT_RULES_VERSION and not ctx.resilient_parsing:
-        raise UsageError(f"--rules {version}: every drill is scored by rules {CURRENT_RULES_VERSION}; omit the option")
-
-
 @click.command("drill", cls=GroupedCommand, groups=_OPTION_GROUPS, epilog=EPILOG)
 @click.argument(
     "slug",
@@ -203,7 +176,7 @@ def _check_rules(ctx: click.Context, param: click.Parameter, version: int | None
     shell_complete=complete(files=True),
     help="Run timed actions from FILE (- for standard input).",
 )
-@click.option("--rules", type=int, metavar="VERSION", expose_value=False, callback=_check_rules, help=_RULES_HELP)
+@click.option("--rules", type=int, metavar="VERSION", expose_value=False, callback=check_rules, help=_RULES_HELP)
 @click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
 @click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
 @METRICS_OPTION
@@ -252,26 +225,26 @@ def command(
     """
     if shell or saves_causes:
         return _open_shell(seed) if shell else _save_causes(slug, servers, choose_seed(seed), param)
-    slug, servers = _select_servers(slug, servers)
+    slug, servers = select_servers(slug, servers)
     blind = not slug or share is not None  # the responders do not see the incident's name until the debrief
     resumed = None
-    trainee = _normalize_name(name)
+    trainee = normalize_name(name)
     sink = ResultSink(out)
     interactive = not script and sys.stdin.isatty() and not (as_json and is_background_job())
-    _check_share_options(share, responders, role, script=bool(script), lines=lines, ascii_only=ascii_only)
+    check_share_options(share, responders, role, script=bool(script), lines=lines, ascii_only=ascii_only)
     if role is not None:
         if any_incident or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
-        _check_choice_for_role(role, slug, cause)
+        check_choice_for_role(role, slug, cause)
         if role != "trainee":
-            _reject_trainee_options(role, has_script=bool(script), has_result=bool(trainee or out))
+            reject_trainee_options(role, has_script=bool(script), has_result=bool(trainee or out))
             first_seed = choose_seed(seed)
             return invite_trainee(slug, first_seed, level, batches or 0, cause) if slug else join_drill(role, seed)
         chosen = find_drill_for_trainee(seed, interactive=interactive or share is not None)
         if isinstance(chosen, ClaimedCheckpoint):
             resumed_plan = chosen.log.plan
             resumed = chosen
-            slug = _check_resumed_slug(chosen, slug)
+            slug = check_resumed_slug(chosen, slug)
             trainee = trainee or chosen.trainee
             sink = ResultSink(out or chosen.result_file or None)
             scale = chosen.resume_state.scale
@@ -336,8 +309,8 @@ def command(
         is_responsive=(pace or _choose_pace(server_drill, is_timed=bool(script or batches))) == "responsive",
     )
     if share is not None:
-        return _host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
-    return _run_solo_drill_and_report(
+        return host_team_drill_and_report(options, responders, share, sink, as_json=as_json)
+    return run_solo_drill_and_report(
         options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json
     )
 
@@ -349,185 +322,15 @@ def _choose_pace(servers: ServerDrill | None, *, is_timed: bool) -> str:
     return "responsive" if servers is None else servers.file.pace
 
 
-def _select_servers(slug: str, servers: str | None) -> tuple[str, str | None]:
-    """Read `drill redis` as `drill --servers redis`, and reject the options that do not apply to servers."""
-    if servers is not None:
-        _reject_parameters("--servers", lambda parameter: parameter in ("slug", *_NOT_WITH_SERVERS))
-    elif is_server_system(slug):
-        servers, slug = slug, ""
-        _reject_parameters(f"a drill on {servers}", lambda parameter: parameter in _NOT_WITH_SERVERS)
-    else:
-        _reject_parameters("a drill without a server file", lambda parameter: parameter in ("param", "saves_causes"))
-    return slug, servers
-
-
-def _reject_parameters(option: str, conflicts: Callable[[str], bool]) -> None:
-    """Raise `UsageError` if the command line has a parameter that `conflicts` with `option`."""
-    context = click.get_current_context()
-    for parameter in context.command.params:
-        name = parameter.name or ""
-        if conflicts(name) and context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE:
-            raise UsageError(f"{option} cannot be combined with {'SLUG' if name == 'slug' else parameter.opts[0]}")
-
-
 def _save_causes(slug: str, servers: str | None, seed: int, params: tuple[str, ...]) -> int:
-    _, source = _select_servers(slug, servers)
+    _, source = select_servers(slug, servers)
     assert source is not None
-    _reject_parameters("--save-causes", lambda parameter: parameter not in _WITH_SAVE_CAUSES)
+    reject_parameters("--save-causes", lambda parameter: parameter not in _WITH_SAVE_CAUSES)
     save_causes(source, seed, params)
     return GOOD
 
 
 def _open_shell(seed: int | None) -> int:
-    _reject_parameters("--shell", lambda parameter: parameter not in ("shell", "seed"))
+    reject_parameters("--shell", lambda parameter: parameter not in ("shell", "seed"))
     run_shell(find_drill(seed), is_interactive=True)
     return GOOD
-
-
-def _check_choice_for_role(role: JoinRole, slug: str, cause: str) -> None:
-    """Raise `UsageError` if a user who joins in `role` may not choose the incident or its cause."""
-    if slug and role != "instructor" and not (role == "trainee" and pack_directory(slug)):
-        raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
-    if cause and not (slug and role == "instructor"):
-        raise UsageError("--cause cannot be combined with --join, except in `--join instructor SLUG`")
-
-
-def _reject_trainee_options(role: JoinRole, *, has_script: bool, has_result: bool) -> None:
-    if has_script:
-        raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
-    if has_result:
-        raise UsageError(f"--name and --out cannot be combined with --join {role}: only a trainee has a result")
-    if find_metrics_server() is not None:
-        raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
-
-
-def _check_share_options(
-    share: ShareSettings | None,
-    responders: tuple[str, ...],
-    role: JoinRole | None,
-    *,
-    script: bool,
-    lines: bool,
-    ascii_only: bool,
-) -> None:
-    """Raise `UsageError` for options that conflict with `--share` or need it."""
-    if share is None:
-        if responders:
-            raise UsageError("--responders needs --share")
-        return
-    conflicts = {
-        "--script": script,
-        "--lines": lines,
-        "--ascii": ascii_only,
-        f"--join {role}": role not in (None, "trainee"),
-    }
-    if conflict := next((option for option, is_given in conflicts.items() if is_given), ""):
-        raise UsageError(f"--share cannot be combined with {conflict}: in a team drill, everyone uses a browser")
-    if responders and role is not None:
-        raise UsageError("--responders cannot be combined with --join: a resumed drill keeps its team")
-
-
-def _host_team_drill_and_report(
-    options: DrillOptions, responders: tuple[str, ...], share: ShareSettings, sink: ResultSink, *, as_json: bool
-) -> int:
-    """Host a team drill, print its result and return the exit code."""
-    saved_members = options.checkpoint.log.members if options.checkpoint is not None else ()
-    team = Team(saved_members) if saved_members else build_team(responders)
-    try:
-        interrupted = host_team_drill(options, team, share)
-    finally:  # a drill that was scored is reported even if saving it failed
-        _print_last_result(sink, as_json=as_json, interactive=False)
-    return _conclude(sink, interrupted=interrupted, as_json=as_json)
-
-
-def _run_solo_drill_and_report(
-    options: DrillOptions,
-    plan: Plan,
-    actions: tuple[DrillAction, ...],
-    sink: ResultSink,
-    *,
-    interactive: bool,
-    lines: bool,
-    as_json: bool,
-) -> int:
-    """Run a drill for one trainee, print its result and return the exit code.
-
-    Args:
-        interactive: Whether the trainee is at a terminal. Otherwise only the scripted `actions` are performed.
-        lines: Whether `--lines` requested a text prompt instead of the full-screen console.
-    """
-    try:
-        with stdout_on_terminal() if interactive and as_json else nullcontext():
-            if interactive and not lines and supports_full_screen():
-                interrupted = run_full_screen_drill(options)
-            else:
-                interrupted = False
-                run_text_drill(options, plan, actions, interactive=interactive)
-    finally:  # a drill that was scored is reported even if saving it failed
-        _print_last_result(sink, as_json=as_json, interactive=interactive)
-    return _conclude(sink, interrupted=interrupted, as_json=as_json)
-
-
-def _conclude(sink: ResultSink, *, interrupted: bool, as_json: bool) -> int:
-    """Return the exit code. With `as_json`, also print an empty result if the trainee quit before the incident."""
-    if interrupted:
-        return INTERRUPTED
-    if sink.latest is None:
-        print_progress("drill not scored: you quit before it finished")
-        if as_json:  # print a document that `drills` accepts
-            print_result({"drills": []}, str, as_json=True)
-    if sink.errors:
-        return ENVIRONMENT
-    if sink.latest is None or not sink.latest.has_final_score or sink.latest.is_success_unknown:
-        return UNKNOWN
-    return GOOD if sink.latest.succeeded else VIOLATION
-
-
-def _normalize_name(name: str) -> str:
-    """Collapse the spaces in `--name`. Raise `UsageError` if it is too long or not printable."""
-    normalized = " ".join(name.split())
-    if len(normalized) > NAME_CHARS_MAX:
-        raise UsageError(f"--name: {len(normalized)} characters exceed the limit of {NAME_CHARS_MAX}; shorten it")
-    if CONTROL_CHARACTER.search(normalized) or UNDECODABLE_BYTE.search(normalized):
-        raise UsageError(f"--name: {normalized!a} contains a control character or is not UTF-8; use plain text")
-    return normalized
-
-
-def _check_resumed_slug(checkpoint: ClaimedCheckpoint, requested_slug: str) -> str:
-    """Return the slug of the incident in a resumed drill.
-
-    Raise `UsageError` if the incident cannot be found, or if `requested_slug` names a different incident.
-    """
-    slug = checkpoint.log.plan.slug
-    if requested_slug not in ("", slug):
-        raise UsageError(
-            f"the disconnected drill uses a different incident than {requested_slug}; to resume that drill, "
-            "run `faultline "
-            "drill --join`"
-        )
-    try:
-        find_entry(slug)
-    except UsageError:
-        raise UsageError(
-            f"cannot resume: {slug} is not a built-in or configured incident; pass its directory, as in `faultline "
-            "drill PATH --join`"
-        ) from None
-    return slug
-
-
-def _print_last_result(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
-    """Print the last drill's result, if there is one, and say which files were written."""
-    if (drill := sink.latest) is None:
-        return
-    history, _ = load_all(drills_home())
-    text = with_launcher_name(_QUIT_NOTICE) if drill.stop_reason == QUIT else format_drill_report(drill, history)
-    print_result(build_drill_json(drill), lambda: text, as_json=as_json)
-    if as_json and interactive and not sys.stdout.isatty():
-        print(text, file=sys.stderr)
-    if repeat := format_repeat_command(drill.log):
-        print_progress("To repeat this drill, or to share it without revealing its cause:")
-        print(with_launcher_name(f"  {repeat}"), file=sys.stderr)  # not wrapped, so that it can be copied
-    for notice in sink.notices:
-        print_progress(notice)
-    for error in sink.errors:
-        print_error(error, ENVIRONMENT)

@@ -28,7 +28,7 @@ from scenarios.drill.scoring.rules.servers import apply_outcome
 from scenarios.drill.scoring.score import Deduction, Reason
 from scenarios.drill.trainee.actions import DrillAction, Verb
 from tests.scenarios.drill.saved_drills import GOOD_RESPONSE, PAGE_S, build_drill, with_log
-from tui.cli.drill.drill import _conclude
+from tui.cli.drill.running import _conclude
 from tui.cli.exits import UNKNOWN
 
 

@@ -83,7 +83,7 @@ def test_display_options_reach_the_console(tmp_path: Path, monkeypatch: pytest.M
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("tui.cli.drill.full_screen.require_terminal", lambda: None)
-    monkeypatch.setattr("tui.cli.drill.drill.supports_full_screen", lambda: True)
+    monkeypatch.setattr("tui.cli.drill.running.supports_full_screen", lambda: True)
     monkeypatch.setattr("tui.cli.drill.full_screen._run_app", run_console)
     run(["drill", "stale-lock-holder", "--scale", "1", "--ascii", "--theme", "paper"])
     assert shown == [(True, "paper")]

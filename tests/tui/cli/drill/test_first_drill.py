@@ -26,7 +26,7 @@ def _own_state(tmp_path, monkeypatch):
 
 
 def choose(*arguments):
-    with mock.patch("tui.cli.drill.drill._run_solo_drill_and_report", return_value=0) as start:
+    with mock.patch("tui.cli.drill.drill.run_solo_drill_and_report", return_value=0) as start:
         run(["drill", "--scale", "1", *arguments])
     options = start.call_args.args[0]
     return options.spec.slug, options.has_short_baseline
@@ -66,7 +66,7 @@ def test_real_servers_come_between_the_first_drill_and_the_incidents():
 
 def test_script_and_batches_keep_the_fixed_pace_unless_it_is_chosen(tmp_path):
     def is_responsive(*arguments):
-        with mock.patch("tui.cli.drill.drill._run_solo_drill_and_report", return_value=0) as start:
+        with mock.patch("tui.cli.drill.drill.run_solo_drill_and_report", return_value=0) as start:
             run(["drill", "--lab", *arguments])
         return start.call_args.args[0].is_responsive
 
