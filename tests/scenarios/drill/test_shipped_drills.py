@@ -79,7 +79,7 @@ def test_crashed_coordinator_does_not_identify_the_root_cause_at_level_1():
 @each_spec
 def test_drill_has_every_optional_table(spec):
     drill = spec.drill
-    assert all((drill.trigger, drill.service, drill.impact, drill.detail, drill.evidence, drill.action_items))
+    assert all((drill.trigger, drill.service, drill.impact, drill.detail, drill.evidence_rules, drill.action_items))
     assert drill.service.metric is not None
     described = {process for component in drill.service.components for process in component.processes}
     assert described >= {process.name for process in spec.processes}
