@@ -25,7 +25,6 @@ from scenarios.catalog.files import (
     builtin_spec_files,
     directory_name,
     find_builtin_spec_files,
-    find_incident_file,
     package_name,
     read_builtin_spec,
     summarize_errors,
@@ -152,7 +151,7 @@ def incident_file(slug: str, name: str) -> Path:
     """Return the path of a file in an incident's directory. The file need not exist."""
     if (pack := pack_directory(slug)) is not None:
         return pack / name
-    return find_incident_file(_find_directory(slug), name)
+    return _find_directory(slug) / name
 
 
 def _find_directory(slug: str) -> Path:

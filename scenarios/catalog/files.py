@@ -1,11 +1,8 @@
 """Locates the files of the built-in incidents, and reads spec files.
 
-A built-in incident lives in `scenarios/incidents/FAMILY/NAME/`. One that a user wrote in an older checkout lives in
-`scenarios/FAMILY/NAME/`, and its files take precedence over those of a shipped incident with that family and name.
+A built-in incident lives in `scenarios/incidents/FAMILY/NAME/`.
 """
 
-import os
-from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -25,39 +22,9 @@ _SCENARIOS_DIR = Path(__file__).parents[1]
 _SPEC_CACHE_SIZE = 256
 
 
-def builtin_spec_files() -> Iterator[Path]:
-    return iter(_find_spec_files())
-
-
-def _list_roots() -> tuple[Path, Path]:
-    """Return the directories that contain the families of incidents, by precedence."""
-    return _SCENARIOS_DIR, _SCENARIOS_DIR / INCIDENTS_PACKAGE
-
-
-def _find_spec_files(only_name: str = "") -> list[Path]:
-    """Return the spec files of all incidents, or of the one in a directory `only_name`, ordered by family and name."""
-    files: dict[tuple[str, str], Path] = {}
-    for root in _list_roots():
-        for family in _list_directories(str(root)):
-            for name in [only_name] if only_name else _list_directories(f"{root}/{family}"):
-                file = f"{root}/{family}/{name}/{SPEC_FILE}"
-                if os.path.isfile(file):
-                    files.setdefault((family, name), Path(file))
-    return [files[key] for key in sorted(files)]
-
-
-def _list_directories(parent: str) -> list[str]:
-    try:
-        with os.scandir(parent) as entries:
-            return [entry.name for entry in entries if entry.is_dir()]
-    except FileNotFoundError, PermissionError:  # another user's run can leave a `__pycache__` that we cannot read
-        return []
-
-
-def find_incident_file(directory: Path, name: str) -> Path:
-    """Return the path of a file of the built-in incident in `directory`. The file need not exist."""
-    candidates = (root / directory.parent.name / directory.name / name for root in _list_roots())
-    return next(filter(os.path.isfile, candidates), directory / name)
+def builtin_spec_files(name: str = "*") -> list[Path]:
+    """Return the spec files of all incidents, or of the one in a directory `name`, ordered by family and name."""
+    return sorted((_SCENARIOS_DIR / INCIDENTS_PACKAGE).glob(f"*/{name}/{SPEC_FILE}"))
 
 
 def package_name(directory: Path) -> str:
@@ -89,12 +56,12 @@ def find_builtin_spec_files(slug: str) -> list[Path]:
     # Reject paths, and spellings that only a case-insensitive file system would find.
     if not (name.isidentifier() and name.islower()):
         return []
-    return _find_spec_files(name)
+    return builtin_spec_files(name)
 
 
 def builtin_slug(directory: Path) -> str | None:
     """Return the slug of the built-in incident in `directory`, or None if it is any other directory."""
-    if directory.parent.parent not in [root.resolve() for root in _list_roots()]:
+    if directory.parent.parent != (_SCENARIOS_DIR / INCIDENTS_PACKAGE).resolve():
         return None
     return next((row.slug for row in builtin_summaries() if directory_name(row.slug) == directory.name), None)
 

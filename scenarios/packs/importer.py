@@ -48,8 +48,7 @@ def module_file(directory: Path, module: str) -> Path | None:
 
 def qualify_process_module(name: str) -> str:
     """Return the full name of a module that a spec names relative to `scenarios` or to `scenarios.incidents`."""
-    scenarios_dir = Path(__file__).parents[1]
-    if module_file(scenarios_dir, name) is None and module_file(scenarios_dir / INCIDENTS_PACKAGE, name) is not None:
+    if module_file(Path(__file__).parents[1] / INCIDENTS_PACKAGE, name) is not None:
         return f"{_PARENT_PACKAGE}.{INCIDENTS_PACKAGE}.{name}"
     return f"{_PARENT_PACKAGE}.{name}"
 

@@ -185,7 +185,7 @@ def test_lookup_of_one_incident_does_not_list_the_others(folder: Path, monkeypat
         file = catalog.incident_file("double-refund", "oracle.py")
     assert entry.spec.slug == "double-refund"
     assert file == folder / "incidents/transactions/double_refund/oracle.py"
-    assert set(listed) == {folder, folder / "incidents"}
+    assert set(listed) == {folder / "incidents"}
 
 
 @pytest.mark.parametrize("slug", ["", "..", "../transactions/double_refund", "double_refund/", "Double-Refund", "a\0"])
@@ -194,22 +194,17 @@ def test_path_or_misspelling_selects_no_builtin_incident(slug: str) -> None:
         catalog.incident_file(slug, "oracle.py")
 
 
-def test_files_in_an_older_checkouts_place_take_precedence(folder):
-    own = folder / SPOILT.removeprefix("incidents/")
-    own.parent.mkdir(parents=True)
-    own.write_text(re.sub(r"(?m)^title = .*", 'title = "Mine"', (folder / SPOILT).read_text(), count=1))
-    shipped_effects = (folder / SPOILT).with_name("effects.json")
-    shipped_effects.touch()
-    titles = [entry.title for entry in catalog.list_entries()]
-    assert (len(titles), titles.count("Mine")) == (24, 1)
-    assert catalog.incident_file("stale-lock-holder", "incident.toml") == own
-    assert catalog.incident_file("stale-lock-holder", "effects.json") == shipped_effects
+def test_incident_outside_the_incidents_package_is_unknown(folder):
+    file = folder / "election/my_lock/incident.toml"
+    file.parent.mkdir(parents=True)
+    file.write_text((folder / SPOILT).read_text().replace('slug = "stale-lock-holder"', 'slug = "my-lock"'))
+    with pytest.raises(UsageError, match="unknown incident 'my-lock'"):
+        catalog.find_entry("my-lock")
 
 
 @pytest.mark.parametrize(("number", "slug_of_number"), [(25, "my-lock"), (1, "split-brain-scheduler")])
-@pytest.mark.parametrize("family", ["incidents/election", pytest.param("election", id="an older checkout's place")])
-def test_copied_incident_needs_no_report_row(number, slug_of_number, family, folder):
-    file = folder / family / "my_lock/incident.toml"
+def test_copied_incident_needs_no_report_row(number, slug_of_number, folder):
+    file = folder / "incidents/election/my_lock/incident.toml"
     file.parent.mkdir(parents=True)
     text = (folder / SPOILT).read_text().replace('slug = "stale-lock-holder"', 'slug = "my-lock"')
     file.write_text(re.sub(r"(?m)^(n|number) = 2$", rf"\1 = {number}", text))
