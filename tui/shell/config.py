@@ -68,17 +68,8 @@ SETTINGS = {
     ),
     "packs": Setting("", 'a directory or a list of directories, such as ["~/incidents"]', str.strip),
 }
-# Maps former names of settings to the current ones. If one source sets both, the current name wins.
-ALIASES = {"signs": "glyphs", "leave": "quit"}
-
-
-def _resolve_alias(name: str) -> str:
-    return ALIASES.get(name, name)
-
-
-def _spellings(name: str) -> list[str]:
-    """Return the aliases of a setting and then its name, so that the name is applied last."""
-    return [*(alias for alias, target in ALIASES.items() if target == name), name]
+# The keys that a `config.toml` of an earlier release has for these settings. If it has both, the current one wins.
+_RENAMED_KEYS = {"signs": "glyphs", "leave": "quit"}
 
 
 def list_theme_names() -> set[str]:
@@ -118,7 +109,6 @@ class Config(msgspec.Struct, frozen=True):
 
     def of(self, name: str) -> str:
         """Return the value of a setting."""
-        name = _resolve_alias(name)
         return self.values[name].text if name in self.values else SETTINGS[name].default
 
 
@@ -134,26 +124,22 @@ def load_config(
     `options` maps setting names to their command-line values, which the caller has validated. An option that was not
     given has the value "". `file` is the path of `config.toml`, and `state_dir` is the directory of `choices.json`.
     """
-    names = [_resolve_alias(name) for name in names]
-    options = {_resolve_alias(name): text for name, text in options.items()}
     from_file, complaints = _read_settings_file(file, names) if file is not None else ({}, [])
     saved = _read_saved_choices(state_dir)
     values = {}
     for name in names:
         setting = SETTINGS[name]
         values[name] = SettingValue(setting.default, "default", replaceable=True)
-        for key in _spellings(name) if name != "packs" else ():  # only the user's own configuration may name code
-            if chosen := _parse_or_empty(setting, saved.get(key)):
-                values[name] = SettingValue(chosen, "last choice", replaceable=True)
-        for key in _spellings(name):
-            values[name] = from_file.get(key, values[name])
-        for key in _spellings(name):
-            variable = f"FAULTLINE_{key.upper()}"
-            given = environment.get(variable, "")
-            if given and (accepted := _parse_or_empty(setting, given)):
-                values[name] = SettingValue(accepted, variable, replaceable=False)
-            elif given:
-                complaints.append(f"{variable}={given}: expected {setting.expected}")
+        # Only the user's own configuration may name code.
+        if name != "packs" and (chosen := _parse_or_empty(setting, saved.get(name))):
+            values[name] = SettingValue(chosen, "last choice", replaceable=True)
+        values[name] = from_file.get(name, values[name])
+        variable = f"FAULTLINE_{name.upper()}"
+        given = environment.get(variable, "")
+        if given and (accepted := _parse_or_empty(setting, given)):
+            values[name] = SettingValue(accepted, variable, replaceable=False)
+        elif given:
+            complaints.append(f"{variable}={given}: expected {setting.expected}")
         if options.get(name):
             values[name] = SettingValue(options[name], "option", replaceable=False)
     saved_history = saved.get(HISTORY_KEY)
@@ -177,10 +163,7 @@ def _parse_or_empty(setting: Setting, value: object) -> str:
 
 
 def _read_settings_file(path: Path, names: Collection[str]) -> tuple[dict[str, SettingValue], list[str]]:
-    """Read the settings in `names` from `config.toml`. Return their valid values, and the warnings.
-
-    A setting that the file lists under an alias is returned under that alias.
-    """
+    """Read the settings in `names` from `config.toml`. Return their valid values, and the warnings."""
     try:
         if not path.is_file():  # reading a FIFO could block forever
             return {}, [f"{path} is not a regular file; ignoring it"] if path.exists() else []
@@ -192,7 +175,7 @@ def _read_settings_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
     document, complaints = _parse_without_bad_lines(lines, path)
     values: dict[str, SettingValue] = {}
     for key, value in document.items():
-        name = _resolve_alias(key)
+        name = _RENAMED_KEYS.get(key, key)
         if name not in SETTINGS and len(complaints) >= WARNINGS_MAX:
             continue
         location = f"{path}:{_find_line_number(key, lines)}"
@@ -200,12 +183,12 @@ def _read_settings_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
             complaints.append(
                 f"{location}: unknown setting {key!r}{did_you_mean(key, SETTINGS)} (choose from {', '.join(SETTINGS)})"
             )
-        elif name not in names:
+        elif name not in names or (key != name and name in document):
             continue
         elif name == "packs" and (joined := _join_directories(value, path.parent)) is not None:
-            values[key] = SettingValue(joined, location, replaceable=False)
+            values[name] = SettingValue(joined, location, replaceable=False)
         elif text := _parse_or_empty(SETTINGS[name], value):
-            values[key] = SettingValue(text, location, replaceable=False)
+            values[name] = SettingValue(text, location, replaceable=False)
         else:
             complaints.append(
                 f"{location}: {key} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}"

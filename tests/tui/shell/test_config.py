@@ -1,4 +1,4 @@
-"""Settings: precedence of sources, aliases, invalid input and saved choices."""
+"""Settings: precedence of sources, renamed keys, invalid input and saved choices."""
 
 import json
 import os
@@ -185,31 +185,20 @@ def test_command_history_is_persisted(tmp_path: Path) -> None:
     assert load_config({}, {}, None, tmp_path).history == kept.history
 
 
-@pytest.mark.parametrize(("alias", "name", "value"), [("signs", "glyphs", "ascii"), ("leave", "quit", "at-once")])
-def test_released_setting_names_work_in_every_source(tmp_path: Path, alias: str, name: str, value: str) -> None:
-    file = write_config(tmp_path, f'{alias} = "{value}"')
-    (tmp_path / "choices.json").write_text(json.dumps({alias: value}))
-    variable = f"FAULTLINE_{alias.upper()}"
-    by_source = {
-        f"{file}:1": load_config({}, {}, file, None),
-        variable: load_config({}, {variable: value}, None, None),
-        "last choice": load_config({}, {}, None, tmp_path),
-    }
-    for source, config in by_source.items():
-        assert (config.of(name), config.values[name].source, config.warnings) == (value, source, ())
-        assert alias not in config.values
+@pytest.mark.parametrize(("key", "name", "value"), [("signs", "glyphs", "ascii"), ("leave", "quit", "at-once")])
+def test_config_file_of_an_earlier_release_keeps_its_settings(tmp_path: Path, key: str, name: str, value: str) -> None:
+    file = write_config(tmp_path, f'{key} = "{value}"')
+    config = load_config({}, {}, file, None)
+    assert (config.of(name), config.values[name].source, config.warnings) == (value, f"{file}:1", ())
+    assert key not in config.values
 
 
-def test_current_name_wins_over_its_alias_only_within_one_source(tmp_path: Path) -> None:
-    file = write_config(tmp_path, 'glyphs = "unicode"\nsigns = "ascii"')
-    assert load_config({}, {}, file, None).of("glyphs") == "unicode"
-    environment = {"FAULTLINE_SIGNS": "ascii"}
-    assert load_config({}, environment, file, None).of("glyphs") == "ascii"
-    assert load_config({}, environment | {"FAULTLINE_GLYPHS": "unicode"}, None, None).of("glyphs") == "unicode"
+@pytest.mark.parametrize("text", ['glyphs = "unicode"\nsigns = "ascii"', 'signs = "ascii"\nglyphs = "unicode"'])
+def test_current_key_wins_over_the_renamed_one(tmp_path: Path, text: str) -> None:
+    assert load_config({}, {}, write_config(tmp_path, text), None).of("glyphs") == "unicode"
 
 
-def test_warning_names_the_alias_that_the_user_wrote(tmp_path: Path) -> None:
+def test_warning_names_the_key_that_the_user_wrote(tmp_path: Path) -> None:
     file = write_config(tmp_path, '\nleave = "never"')
-    in_file, in_environment = load_config({}, {"FAULTLINE_LEAVE": "soon"}, file, None).warnings
-    assert in_file.startswith(f'{file}:2: leave is "never"')
-    assert in_environment.startswith("FAULTLINE_LEAVE=soon")
+    (warning,) = load_config({}, {}, file, None).warnings
+    assert warning.startswith(f'{file}:2: leave is "never"')
