@@ -11,7 +11,6 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.spec.aliases import convert_to_internal_names
 from scenarios.spec.model import Mechanism, OriginalReport
 
 FILE = Path(__file__).with_name("seed.toml")
@@ -27,7 +26,7 @@ class IncidentSummary(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     slug: str
     family: str
     mechanism: Mechanism
-    report: OriginalReport = msgspec.field(name="seed")
+    report: OriginalReport
 
 
 class _ReportsFile(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -39,8 +38,6 @@ def load_incident_summaries() -> tuple[IncidentSummary, ...]:
     """Return the summaries in `seed.toml`, ordered by number. Raise `UsageError` if the file is invalid."""
     try:
         document = tomllib.loads(FILE.read_text(encoding="utf-8"))
-        for incident in document.get("incident", ()):
-            convert_to_internal_names(incident)
         return msgspec.convert(document, _ReportsFile).incident
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
         raise UsageError(f"{FILE}: {error}") from error

@@ -114,7 +114,7 @@ def _pack_spec_problems(directory: Path, spec_check: SpecCheck) -> Iterator[Prob
     for i, proc in enumerate(spec_check.spec.processes):
         if module_file(directory, proc.module) is None and not is_builtin_module(proc.module):
             problem = spec_check.locate(
-                f"proc[{i}].app: unknown module {proc.module!r}{format_choices(proc.module, modules)}"
+                f"process[{i}].module: unknown module {proc.module!r}{format_choices(proc.module, modules)}"
             )
             if problem.key not in reported:
                 yield problem

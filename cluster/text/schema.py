@@ -9,8 +9,8 @@ The caller can then run its other validation on the repaired copy, so that the u
 
 import difflib
 import json
-from collections.abc import Callable, Iterable
-from typing import Any, NamedTuple
+from collections.abc import Iterable
+from typing import Any
 
 import msgspec
 from msgspec import inspect as types
@@ -24,18 +24,6 @@ _SCALARS: dict[type[types.Type], tuple[tuple[type, ...], str, object]] = {
     types.FloatType: ((int, float), "a number", 1.0),
     types.BoolType: ((bool,), "true or false", False),
 }
-
-
-class Aliases(NamedTuple):
-    """Translates between the documented names of keys and values, and the internal names that the structs use.
-
-    The first of two arguments is the path of the key's table, or of the value's key. By default, the names are equal.
-    """
-
-    documented_key: Callable[[str, str], str] = lambda _path, key: key
-    internal_key: Callable[[str, str], str] = lambda _path, key: key
-    documented_value: Callable[[str], str] = lambda value: value
-    internal_value: Callable[[str, str], str] = lambda _path, value: value
 
 
 def join_key(table_path: str, key: str) -> str:
@@ -52,11 +40,8 @@ class SchemaCheck:
         repaired: A document that converts to `struct`.
     """
 
-    def __init__(
-        self, document: dict[str, Any], struct: type[msgspec.Struct], errors_max: int, aliases: Aliases | None = None
-    ) -> None:
+    def __init__(self, document: dict[str, Any], struct: type[msgspec.Struct], errors_max: int) -> None:
         self.errors: list[tuple[str, str]] = []
-        self._aliases = aliases or Aliases()
         self._errors_max = errors_max
         self._replaced: set[str] = set()
         self._uninterpretable: set[str] = set()
@@ -102,13 +87,11 @@ class SchemaCheck:
 
     def _report_wrong_type(self, value: Any, schema_type: types.Type, path: str) -> Any:
         """Report a value of the wrong type, and return what it probably means, or `_INVALID`."""
-        message = f"expected {_describe_type(schema_type, self._aliases)}, not {_format_value(value)}"
+        message = f"expected {_describe_type(schema_type)}, not {_format_value(value)}"
         if isinstance(schema_type, types.LiteralType):
-            options = (self._aliases.documented_value(str(option)) for option in schema_type.values)
-            guess = _closest_match(str(value), options)
+            guess = _closest_match(str(value), map(str, schema_type.values))
             self._add_error(path, message + _format_suggestion(guess))
-            internal = self._aliases.internal_value(path, guess)
-            return internal if guess and internal in schema_type.values else _INVALID
+            return guess if guess and guess in schema_type.values else _INVALID
         if isinstance(schema_type, types.StrType) and isinstance(value, int | float):
             self._add_error(path, f"{message}; put it in quotes")
             return json.dumps(value)
@@ -126,7 +109,7 @@ class SchemaCheck:
                 repaired[name] = self._check_and_repair(value, fields[name].type, join_key(path, name))
         for name, field in fields.items():
             if field.required and name not in repaired:
-                expected = _describe_type(field.type, self._aliases)
+                expected = _describe_type(field.type)
                 self._add_error(join_key(path, name), f"missing required key; expected {expected}")
             if repaired.get(name, _INVALID) is not _INVALID:
                 continue
@@ -143,15 +126,10 @@ class SchemaCheck:
         """Report an unknown key. Return the valid key that was probably meant, or None if there is no good guess."""
         if len(self.errors) >= self._errors_max:
             return None
-        if (internal := self._aliases.internal_key(path, key)) in fields:
-            self._add_error(join_key(path, key), f"`{key}` and `{internal}` are the same key; remove one")
-            return None
-        valid = [self._aliases.documented_key(path, name) for name in fields]
-        guess = _closest_match(key, [*valid, *fields])
-        self._add_error(join_key(path, key), f"unknown key{_format_suggestion(guess)}; valid keys: {', '.join(valid)}")
-        name = self._aliases.internal_key(path, guess) if guess else None
+        name = _closest_match(key, fields)
+        self._add_error(join_key(path, key), f"unknown key{_format_suggestion(name)}; valid keys: {', '.join(fields)}")
         # A guess is unusable if the table already has that key, or if the value has the wrong type for it.
-        if name is None or name in table or not _has_expected_type(fields[name].type, table[key]):
+        if not name or name in table or not _has_expected_type(fields[name].type, table[key]):
             return None
         self._replaced.add(join_key(path, name))
         return name
@@ -188,13 +166,11 @@ def _has_expected_type(schema_type: types.Type, value: Any) -> bool:
             return type(value) in _SCALARS[type(schema_type)][0]
 
 
-def _describe_type(schema_type: types.Type, aliases: Aliases) -> str:
+def _describe_type(schema_type: types.Type) -> str:
     match schema_type:
         case types.UnionType():
             return " or ".join(
-                _describe_type(option, aliases)
-                for option in schema_type.types
-                if not isinstance(option, types.NoneType)
+                _describe_type(option) for option in schema_type.types if not isinstance(option, types.NoneType)
             )
         case types.StructType() | types.DictType():
             return "a table"
@@ -205,7 +181,7 @@ def _describe_type(schema_type: types.Type, aliases: Aliases) -> str:
         case types.TupleType():
             return f"an array of {len(schema_type.item_types)} values"
         case types.LiteralType():
-            values = sorted(aliases.documented_value(str(value)) or '""' for value in schema_type.values)
+            values = sorted(str(value) or '""' for value in schema_type.values)
             return f"one of {', '.join(values)}"
         case _:
             return _SCALARS[type(schema_type)][1]

@@ -46,7 +46,7 @@ class ClockFaults:
                 )
         skew_ms = command.skew_us / 1_000
         ms = command.for_us / 1_000 if command.for_us else None
-        fault = Fault(do="skew", target=" ".join(command.targets), on=MANUAL_TRIGGER, skew_ms=skew_ms)
+        fault = Fault(type="skew", target=" ".join(command.targets), on=MANUAL_TRIGGER, skew_ms=skew_ms)
         step = create_step(fault, duration_ms=ms, skew_ms=skew_ms)
         self._manual_steps.append(step)
         self.begin(step, command.targets)

@@ -119,7 +119,7 @@ class ManualFaults:
             self._require_state(name, allowed_states)
         for name in targets:
             step = self._timeline.create_manual_step(
-                Fault(do=fault_type, target=name, on=MANUAL_TRIGGER),
+                Fault(type=fault_type, target=name, on=MANUAL_TRIGGER),
                 duration_ms=duration_us / 1_000 if duration_us else None,
             )
             self._processes.begin(step, (name,))
@@ -128,7 +128,7 @@ class ManualFaults:
     def record_external_stop(self, name: str, at_us: int) -> None:
         """Record a SIGSTOP from outside faultline as a manual pause, because it also modifies the run."""
         self._processes.begin(
-            self._timeline.create_manual_step(Fault(do="pause", target=name, on=MANUAL_TRIGGER)),
+            self._timeline.create_manual_step(Fault(type="pause", target=name, on=MANUAL_TRIGGER)),
             (name,),
             is_already_signaled=True,
         )

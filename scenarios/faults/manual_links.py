@@ -26,7 +26,6 @@ from cluster.core.errors import UsageError
 from scenarios.faults.links import LinkFaults
 from scenarios.faults.steps import CreateManualStep, FaultStep
 from scenarios.records import MANUAL_TRIGGER
-from scenarios.records.outcome import fault_name
 from scenarios.spec.fault_types import FaultType
 from scenarios.spec.faults import Fault
 from scenarios.spec.link_targets import DirectedLink, LinkTarget, selected_links
@@ -88,7 +87,7 @@ class ManualLinkFaults:
         request = self._build_request(command)
         if request is None:
             return ""
-        described = f"{fault_name(request.fault_type).replace('_', '-')} {request.target}"
+        described = f"{request.fault_type.replace('_', '-')} {request.target}"
         if request.links.isdisjoint(self._link_faults.links):
             raise UsageError(f"{described}: faults cannot be injected on these links{self._format_supported_links()}")
         if request.loss_probability and request.links & self._link_faults.links & self._stream_links:
@@ -103,15 +102,15 @@ class ManualLinkFaults:
             case Partition(sides=sides, one_way=one_way, for_us=for_us):
                 joined = (" > " if one_way else " | ").join(" ".join(side) for side in sides)
                 return _LinkFaultRequest(
-                    "cut", joined, selected_links(LinkTarget(sides, one_way), self._resolve_target), for_us
+                    "partition", joined, selected_links(LinkTarget(sides, one_way), self._resolve_target), for_us
                 )
             case Isolate(targets=targets, for_us=for_us):
                 return _LinkFaultRequest(
-                    "cut", f"{' '.join(targets)} | all others", self._links_touching(targets), for_us
+                    "partition", f"{' '.join(targets)} | all others", self._links_touching(targets), for_us
                 )
             case Latency(links=selector, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
                 return _LinkFaultRequest(
-                    "slow", _format_selector(selector), self._selected_by(selector), for_us, delay_us, jitter_us
+                    "latency", _format_selector(selector), self._selected_by(selector), for_us, delay_us, jitter_us
                 )
             case DropResponse(caller=caller, callee=callee):
                 return self._build_response_fault_request(command, "drop_response", caller, callee)
@@ -155,7 +154,7 @@ class ManualLinkFaults:
 
     def _build_step(self, request: _LinkFaultRequest) -> FaultStep:
         fault = Fault(
-            do=request.fault_type,
+            type=request.fault_type,
             target=request.target,
             on=MANUAL_TRIGGER,
             percent=request.loss_probability * 100,

@@ -29,7 +29,6 @@ from scenarios.faults.steps import MANUAL_INDEX, FaultStep, build_steps
 from scenarios.process_messages import Arm
 from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER
-from scenarios.records.outcome import fault_name
 from scenarios.spec.fault_types import FaultType
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.spec.link_targets import parse_link_target, selected_links
@@ -147,7 +146,7 @@ class Timeline:
         """
         nth = self._event_counts[failpoint, process] + 1
         step = self.create_manual_step(
-            Fault(do=fault_type, target=process, on=MANUAL_TRIGGER, nth=nth),
+            Fault(type=fault_type, target=process, on=MANUAL_TRIGGER, nth=nth),
             trigger=Trigger("failpoint", failpoint, process),
             duration_ms=duration_ms,
         )
@@ -332,7 +331,7 @@ class Timeline:
     def describe_ineffective_steps(self) -> list[str]:
         """Return a warning for each step of the spec that lacked some of its effect and was not declined."""
         warnings = [
-            f"the fault `{fault_name(step.fault.do)} {step.fault.target}` {problem}"
+            f"the fault `{step.fault.type} {step.fault.target}` {problem}"
             for step in self._steps
             if not (step.is_manual or self._needs_approval(step)) and (problem := self._describe_missing_effect(step))
         ]

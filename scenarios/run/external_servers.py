@@ -17,7 +17,6 @@ from scenarios.backends.etcd.policy import lease_ms
 from scenarios.backends.group import INSTALLED_PROGRAMS
 from scenarios.backends.probe import ProbeRequest, probe_backends
 from scenarios.run.backend_overrides import BackendOverrides, check_packages, substitute_program
-from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
 from scenarios.spec.faults import LINK_FAULTS, Fault
 from scenarios.spec.link_targets import parse_link_target, selected_links
@@ -128,7 +127,7 @@ def _unsupported_features(
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
         possible = program and not (fault.do == "loss" and backend.kind in BUILTIN_CLUSTER_KINDS)
         if not possible and _targets_servers(fault, backend_name, server_names(backend_name, backend)):
-            yield f"fault[{i}] of {spec.slug} ({documented_value(fault.do)})"
+            yield f"fault[{i}] of {spec.slug} ({fault.type})"
 
 
 def _suggest_substitute(spec: IncidentSpec, settings: Mapping[str, str], backend_name: str) -> str:

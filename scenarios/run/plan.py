@@ -70,6 +70,6 @@ def plan_run(incident: Incident, options: RunOptions, seed: int, *, has_ui: bool
 def _with_pack_modules(spec: IncidentSpec, pack_dir: Path) -> IncidentSpec:
     """Return the spec with importable module names for the processes of a pack."""
     processes = tuple(
-        msgspec.structs.replace(proc, app=resolve_process_module(pack_dir, proc.app)) for proc in spec.processes
+        msgspec.structs.replace(proc, module=resolve_process_module(pack_dir, proc.module)) for proc in spec.processes
     )
     return msgspec.structs.replace(spec, processes=processes)

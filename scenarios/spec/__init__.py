@@ -6,8 +6,8 @@ Terms:
 - *Link*: the network path from one process or server to another.
 - *Failpoint*: a named place in a process's code, where it can inject a fault itself. Each pass through it is a *hit*.
 
-A struct field declares its TOML key with `name=` if the two differ. Some of those keys also have a newer spelling,
-which the manual uses and `aliases` converts: the table `toggle` is usually written `setting`.
+A struct field declares its TOML key with `name=` if the two differ. The JSON form of a spec has other names for
+some keys (see `json_names`).
 
 A function named `*_errors` yields validation errors. Its `key` parameter is the path of the table or key being
 validated, such as `fault[0]`, and each error starts with that path.

@@ -31,7 +31,7 @@ _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 class Alert(SpecTable, frozen=True, kw_only=True):
     """One alert rule.
 
-    In TOML, `compare_to` is written as `against`, and `former_names` as `formerly`.
+    In TOML, `lasting_s` is written as `for_s`, `compare_to` as `against`, and `former_names` as `formerly`.
 
     Attributes:
         when: The test that fires the alert, such as "> 0".
@@ -43,11 +43,11 @@ class Alert(SpecTable, frozen=True, kw_only=True):
     """
 
     name: str
-    expression: str = msgspec.field(name="is")
+    expression: str
     when: str
-    lasting_s: float = 0.0
+    lasting_s: float = msgspec.field(default=0.0, name="for_s")
     compare_to: str = msgspec.field(default="", name="against")
-    message: str = msgspec.field(default="current value: {value}", name="say")
+    message: str = "current value: {value}"
     former_names: tuple[str, ...] = msgspec.field(default=(), name="formerly")
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
@@ -69,16 +69,16 @@ def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator
             f"{key}.name: expected one word of at most 40 letters, digits and _.:- such as Http5xxRate, "
             f"not {alert.name!r}"
         )
-    yield from expression_errors(f"{key}.is", alert.expression, processes)
+    yield from expression_errors(f"{key}.expression", alert.expression, processes)
     if not COMPARISON.match(alert.when) or not re.search(r"-?[0-9.]+\Z", alert.when):
         yield f"{key}.when: expected a comparison with a number such as '> 1', not {alert.when!r}"
-    if alert.compare_to not in ("", "baseline", "quiet"):
+    if alert.compare_to not in ("", "baseline"):
         yield (
             f"{key}.against: invalid value {alert.compare_to!r}; "
             "use 'baseline' to compare with the baseline, or omit it"
         )
     if alert.lasting_s < 0:
-        yield f"{key}.lasting_s: expected 0 or more, not {alert.lasting_s:g}"
+        yield f"{key}.for_s: expected 0 or more, not {alert.lasting_s:g}"
     for name in _PLACEHOLDER.findall(alert.message):
         if name != "value":
-            yield f"{key}.say: unknown placeholder {{{name}}}; only {{value}} is supported"
+            yield f"{key}.message: unknown placeholder {{{name}}}; only {{value}} is supported"

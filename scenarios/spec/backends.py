@@ -45,16 +45,16 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             a run that uses one is rejected.
     """
 
-    description: str = msgspec.field(default="", name="use")
+    description: str = ""
     kind: Literal["redis", "etcd", "mqtt", "ringstore"] = "redis"
     count: int = 1
     when: str = ""
     policy: dict[str, str] = {}
     timers_ms: dict[str, str | int | float] = {}
     replicate: bool = False
-    restart_delays_ms: tuple[float, ...] = msgspec.field(default=(), name="restarts_ms")
+    restart_delays_ms: tuple[float, ...] = ()
     registry: str = ""
-    builtin_only: tuple[str, ...] = msgspec.field(default=(), name="own_only")
+    builtin_only: tuple[str, ...] = ()
 
 
 def server_names(name: str, backend: Backend) -> tuple[str, ...]:
@@ -124,7 +124,7 @@ def backend_errors(
             if server in used_names:
                 yield f"backend.{name}: the name {server!r} is already used by another process"
             used_names.add(server)
-        for field, named in (("when", (backend.when,) if backend.when else ()), ("own_only", backend.builtin_only)):
+        for field, named in (("when", (backend.when,) if backend.when else ()), ("builtin_only", backend.builtin_only)):
             for setting in named:
                 if setting not in settings:
                     yield unknown_setting_error(f"backend.{name}.{field}", setting, settings)
@@ -139,7 +139,7 @@ def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tupl
     if backend.replicate and (backend.kind != "redis" or backend.count < 2):
         yield f"{key}.replicate: requires `kind` to be 'redis' and `count` to be 2 or more"
     if backend.restart_delays_ms and (backend.kind != "ringstore" or min(backend.restart_delays_ms) <= 0):
-        yield f"{key}.restarts_ms: requires `kind` to be 'ringstore' and every delay to be positive"
+        yield f"{key}.restart_delays_ms: requires `kind` to be 'ringstore' and every delay to be positive"
     for part in ("policy", "timers_ms"):
         values = getattr(backend, part)
         if values and backend.kind not in BUILTIN_CLUSTERS:

@@ -93,7 +93,7 @@ def _derive_drill(drill: DrillSpec, cause: Cause) -> DrillSpec:
     derived = replace(
         drill,
         cause_name=cause.name,
-        baseline_variant="cured" if cause.previous else "broken",
+        baseline_variant="fixed" if cause.previous else "broken",
         alert_rules=shared.alert_rules or drill.alert_rules,
         impact=cause.impact or shared.impact or drill.impact,
         served=served,
@@ -198,7 +198,7 @@ def _record_errors(key: str, cause: Cause, drill: DrillSpec, processes: tuple[st
         yield f"{key}.served: expected a positive number, not {cause.served:g}"
     shared = drill.all_causes.detail or drill.detail
     if cause.detail is not None:
-        yield from detail_errors(cause.detail, "cured", processes, f"{key}.detail")
+        yield from detail_errors(cause.detail, "fixed", processes, f"{key}.detail")
         if shared is None or cause.detail.question != shared.question:
             yield f"{key}.detail.question: must be the same for all causes, or it would reveal the cause"
     detail = cause.detail or shared

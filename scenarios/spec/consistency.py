@@ -57,9 +57,9 @@ def spec_errors(spec: IncidentSpec) -> Iterator[str]:
         yield f"scenario.slug: invalid slug {spec.slug!r}; expected lowercase letters, digits and single hyphens"
     yield from _scenario_timing_errors(spec.scenario)
     yield from _verdict_errors(spec.verdict)
-    yield from duplicate_errors("toggle", (setting.name for setting in spec.settings))
+    yield from duplicate_errors("setting", (setting.name for setting in spec.settings))
     for i, setting in enumerate(spec.settings):
-        yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.report)
+        yield from _setting_spec_errors(f"setting[{i}]", setting, spec.report)
     yield from _setting_reference_errors(spec)
     live_settings = {setting.name for setting in spec.settings if setting.is_live}
     yield from proc_errors(
@@ -94,7 +94,7 @@ def _demo_reference_errors(spec: IncidentSpec, demo: DemoSpec) -> Iterator[str]:
         yield f"demo.counter.rule: {rule!r} is not named in [verdict] or [view.rules]{format_choices(rule, rules)}"
     for i, caption in enumerate(demo.captions):
         if caption.when and caption.when not in spec.assignments:
-            yield unknown_setting_error(f"demo.say[{i}].when", caption.when, spec.assignments)
+            yield unknown_setting_error(f"demo.caption[{i}].when", caption.when, spec.assignments)
     for i, fix in enumerate(demo.wrong_fixes):
         yield from _wrong_fix_errors(f"demo.wrong_fix[{i}]", fix, spec)
     names = [setting.name for setting in spec.settings]
@@ -120,7 +120,10 @@ def _scenario_timing_errors(info: ScenarioInfo) -> Iterator[str]:
         yield f"scenario.duration_s: expected a number greater than 0 and at most 600, not {info.duration_s:g}"
     if not all(0 <= usual_s <= info.duration_s for usual_s in info.typical_durations_s):
         actual = list(info.typical_durations_s)
-        yield f"scenario.usual_s: expected two run times (broken, fixed) between 0 and `duration_s`, not {actual}"
+        yield (
+            "scenario.typical_durations_s: expected two run times (broken, fixed) between 0 and `duration_s`, "
+            f"not {actual}"
+        )
     if not 0.1 <= info.original_time_scale <= 100:
         yield f"scenario.exact_scale: expected 0.1 to 100, not {info.original_time_scale:g}"
     if not 0 <= info.core_share <= 1:
@@ -129,7 +132,7 @@ def _scenario_timing_errors(info: ScenarioInfo) -> Iterator[str]:
 
 def _verdict_errors(verdict: VerdictRule) -> Iterator[str]:
     if verdict.min_violations < 1:
-        yield f"verdict.at_least: expected 1 or more, not {verdict.min_violations}"
+        yield f"verdict.min_violations: expected 1 or more, not {verdict.min_violations}"
     if verdict.max_violations < 0:
         yield f"verdict.max_violations: expected 0 or more, not {verdict.max_violations}"
 
@@ -157,15 +160,15 @@ def numbered_process_names(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
 def _setting_spec_errors(key: str, setting: SettingSpec, report: OriginalReport) -> Iterator[str]:
     if not _SETTING_NAME.match(setting.name):
         yield f"{key}.name: invalid name {setting.name!r}; expected one word without '='"
-    for variant in ("broken", "canonical"):
-        if setting.value_in(variant) not in setting.values:
-            yield f"{key}.{variant}: {setting.value_in(variant)!r} is not one of {', '.join(setting.values)}"
+    for variant, value in (("broken", setting.broken), ("fixed", setting.fixed)):
+        if value not in setting.values:
+            yield f"{key}.{variant}: {value!r} is not one of {', '.join(setting.values)}"
     for value in setting.unsupported:
         if value in setting.values:
-            yield f"{key}.refused: {value!r} is also listed in `values`; remove one of them"
+            yield f"{key}.unsupported: {value!r} is also listed in `values`; remove one of them"
     for field, texts, known in (
         ("patterns", setting.patterns, report.patterns),
-        ("cures", setting.fixes, report.fixes),
+        ("fixes", setting.fixes, report.fixes),
     ):
         for text in texts:
             if text not in known:
@@ -182,7 +185,7 @@ def _setting_reference_errors(spec: IncidentSpec) -> Iterator[str]:
     for i, conflict in enumerate(spec.conflicts):
         for setting in (f"{name}={value}" for name, value in conflict.settings.items()):
             if setting not in known:
-                yield unknown_setting_error(f"conflict[{i}].toggles", setting, known)
+                yield unknown_setting_error(f"conflict[{i}].settings", setting, known)
 
 
 def _link_errors(key: str, link: LinkSpec, spec: IncidentSpec, processes: Collection[str]) -> Iterator[str]:

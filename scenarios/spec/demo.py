@@ -30,7 +30,6 @@ from typing import Literal, get_args
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.spec.aliases import documented_value
 from scenarios.spec.fault_types import FaultType
 from scenarios.spec.parts import SpecTable
 from scenarios.spec.sources import COMPARISON, source_errors
@@ -94,8 +93,8 @@ class Caption(SpecTable, frozen=True, kw_only=True):
         when: A condition such as `lock=redis`. Only a run with this setting shows the caption.
     """
 
-    trigger: str = msgspec.field(name="on")
-    text: str = msgspec.field(name="says")
+    trigger: str
+    text: str
     when: str = ""
 
 
@@ -133,11 +132,11 @@ class DemoSpec(SpecTable, frozen=True, kw_only=True):
 
     summary: str = msgspec.field(name="headline")
     question: str
-    correct_answer: str = msgspec.field(name="right")
+    correct_answer: str = msgspec.field(name="correct")
     wrong_answers: tuple[str, ...] = msgspec.field(name="wrong")
     scale: float = 1.0
     headline_number: HeadlineNumber = msgspec.field(name="counter")
-    captions: tuple[Caption, ...] = msgspec.field(default=(), name="say")
+    captions: tuple[Caption, ...] = msgspec.field(default=(), name="caption")
     wrong_fixes: tuple[WrongFix, ...] = msgspec.field(default=(), name="wrong_fix")
     changes: dict[str, str] = msgspec.field(default_factory=dict)
 
@@ -153,14 +152,14 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
     for i, caption in enumerate(demo.captions):
         if _RECORD_SOURCE.match(caption.trigger):
-            yield from source_errors(f"demo.say[{i}].on", caption.trigger, processes)
+            yield from source_errors(f"demo.caption[{i}].trigger", caption.trigger, processes)
         elif not (caption.trigger in TRIGGERS or COMPARISON.match(headline_number_test(caption.trigger))):
-            suggestion = did_you_mean(caption.trigger, [*map(documented_value, TRIGGERS)])
-            yield f"demo.say[{i}].on: unknown trigger {caption.trigger!r}{suggestion}"
+            suggestion = did_you_mean(caption.trigger, TRIGGERS)
+            yield f"demo.caption[{i}].trigger: unknown trigger {caption.trigger!r}{suggestion}"
         for name in _PLACEHOLDER.findall(caption.text):
             if name not in PLACEHOLDERS:
                 expected = " or ".join(f"{{{placeholder}}}" for placeholder in PLACEHOLDERS)
-                yield f"demo.say[{i}].says: unknown placeholder {{{name}}}; expected {expected}"
+                yield f"demo.caption[{i}].text: unknown placeholder {{{name}}}; expected {expected}"
 
 
 def headline_number_test(trigger: str) -> str:

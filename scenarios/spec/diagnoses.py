@@ -18,6 +18,8 @@ parser converts them to diagnoses whose id is their text.
 import re
 from collections.abc import Iterator, Sequence
 
+import msgspec
+
 from scenarios.spec.parts import SpecTable
 
 FALSE_ALARM_ID = "false_alarm"  # every drill offers "false alarm" in addition to the spec's diagnoses
@@ -29,14 +31,14 @@ class Diagnosis(SpecTable, frozen=True, kw_only=True):
     """One candidate root cause that a drill offers to the trainee.
 
     Attributes:
-        right: Whether it is the true root cause.
+        right (key `correct`): Whether it is the true root cause.
         why_not: For a wrong diagnosis, the evidence that rules it out.
         formerly: Its texts in earlier releases.
     """
 
     id: str
     text: str
-    right: bool = False
+    right: bool = msgspec.field(default=False, name="correct")
     why_not: str = ""
     formerly: tuple[str, ...] = ()
 
@@ -76,7 +78,7 @@ def diagnosis_errors(diagnoses: Sequence[Diagnosis], right: str, wrong: Sequence
     if right or wrong:
         yield f"drill.{'right' if right else 'wrong'}: cannot be combined with [[drill.diagnosis]]; remove one of them"
     if (count := sum(diagnosis.right for diagnosis in diagnoses)) != 1:
-        yield f"drill.diagnosis[0].right: expected exactly one diagnosis with `right = true`, found {count}"
+        yield f"drill.diagnosis[0].correct: expected exactly one diagnosis with `correct = true`, found {count}"
     used_ids = set[str]()
     for i, diagnosis in enumerate(diagnoses):
         yield from id_errors(f"drill.diagnosis[{i}].id", diagnosis.id)

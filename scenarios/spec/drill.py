@@ -29,8 +29,8 @@ class ServedMetric(SpecTable, frozen=True):
         fixed_variant_value (key `fixed`): The metric's value when the incident is fixed.
     """
 
-    expression: str = msgspec.field(name="is")
-    fixed_variant_value: float = msgspec.field(name="cured")
+    expression: str
+    fixed_variant_value: float = msgspec.field(name="fixed")
 
 
 class Component(SpecTable, frozen=True, kw_only=True):
@@ -53,7 +53,7 @@ class BusinessMetric(SpecTable, frozen=True, kw_only=True):
     """The `[drill.service.metric]` table: the number that the service's owners watch, as a metric expression."""
 
     title: str
-    expression: str = msgspec.field(name="is")
+    expression: str
 
 
 class ServiceOverview(SpecTable, frozen=True, kw_only=True):
@@ -96,7 +96,7 @@ class ImpactUnit(SpecTable, frozen=True, kw_only=True):
     dated_by: Literal["last_record", "first_record", "batch"] = "last_record"
     seconds: bool = False
     oracle_metric: str = ""
-    expression: str = msgspec.field(default="", name="is")
+    expression: str = ""
 
 
 class SideEffectUnit(SpecTable, frozen=True, kw_only=True):
@@ -191,7 +191,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     The service:
         service: What the trainee knows about the service in advance.
         baseline_variant (key `baseline`): The settings with which the service runs before the incident: "broken" or
-            "fixed" (stored as "cured"). With "fixed", the incident starts with a switch to the broken settings.
+            "fixed". With "fixed", the incident starts with a switch to the broken settings.
         served: The measure of useful work. Without it, a batch with no violations is healthy even if it did no work.
 
     The page:
@@ -228,24 +228,24 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         fixing_actions, mitigating_actions, harmful_actions: They fix the incident, reduce its impact, or make it worse.
     """
 
-    alert_descriptions: tuple[str, ...] = msgspec.field(default=(), name="alerts")
+    alert_descriptions: tuple[str, ...] = ()
     alert_rules: tuple[Alert, ...] = msgspec.field(default=(), name="alert")
     # Use the fixed variant if the broken settings cause violations even without a fault.
-    baseline_variant: Literal["broken", "cured"] = msgspec.field(default="broken", name="before")
+    baseline_variant: Literal["broken", "fixed"] = msgspec.field(default="broken", name="baseline")
     served: ServedMetric | None = None
-    evidence_logs: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
+    evidence_logs: tuple[str, ...] = ()
     diagnoses: tuple[Diagnosis, ...] = msgspec.field(default=(), name="diagnosis")
     wrong: tuple[str, ...] = ()
     right: str = ""
-    fixing_actions: tuple[str, ...] = msgspec.field(default=(), name="right_actions")
-    mitigating_actions: tuple[str, ...] = msgspec.field(default=(), name="relieving")
-    harmful_actions: tuple[str, ...] = msgspec.field(default=(), name="harmful")
-    key_evidence: str = msgspec.field(default="", name="telltale")
+    fixing_actions: tuple[str, ...] = ()
+    mitigating_actions: tuple[str, ...] = ()
+    harmful_actions: tuple[str, ...] = ()
+    key_evidence: str = ""
     hints: tuple[str, ...] = ()
     lesson: str = ""
     reference: str = ""
-    target_ack_s: float = msgspec.field(default=30.0, name="par_detect_s")
-    target_recover_s: float = msgspec.field(default=60.0, name="par_recover_s")
+    target_ack_s: float = 30.0
+    target_recover_s: float = 60.0
     service: ServiceOverview | None = None
     trigger: str = ""
     severity: Literal[1, 2, 3] = 2
@@ -291,10 +291,10 @@ def drill_errors(
     for i, alert in enumerate(drill.alert_rules):
         yield from alert_errors(f"drill.alert[{i}]", alert, processes)
     if drill.served is not None:
-        yield from expression_errors("drill.served.is", drill.served.expression, processes)
+        yield from expression_errors("drill.served.expression", drill.served.expression, processes)
         if drill.served.fixed_variant_value <= 0:
-            yield f"drill.served.cured: expected a positive number, not {drill.served.fixed_variant_value:g}"
-    for key, target_s in (("par_detect_s", drill.target_ack_s), ("par_recover_s", drill.target_recover_s)):
+            yield f"drill.served.fixed: expected a positive number, not {drill.served.fixed_variant_value:g}"
+    for key, target_s in (("target_ack_s", drill.target_ack_s), ("target_recover_s", drill.target_recover_s)):
         if target_s <= 0:
             yield f"drill.{key}: expected a positive number, not {target_s:g}"
     if drill.service is not None:
@@ -324,7 +324,7 @@ def shared_table_errors(
     if shared.impact is not None:
         yield from impact_errors(f"{key}.impact", shared.impact, processes)
     if shared.detail is not None:
-        yield from detail_errors(shared.detail, "cured", processes, f"{key}.detail")
+        yield from detail_errors(shared.detail, "fixed", processes, f"{key}.detail")
     for i, item in enumerate(shared.action_items):
         yield from _action_item_errors(f"{key}.action_item[{i}]", item, valid_assignments)
     wrong_ids = [diagnosis.id for diagnosis in drill.diagnoses if not diagnosis.right]
@@ -363,7 +363,7 @@ def _service_errors(service: ServiceOverview, processes: tuple[str, ...]) -> Ite
             if dependency not in names:
                 yield unknown_value_error(f"{key}.calls", "component", dependency, names)
     if service.metric is not None:
-        yield from expression_errors("drill.service.metric.is", service.metric.expression, processes)
+        yield from expression_errors("drill.service.metric.expression", service.metric.expression, processes)
 
 
 def impact_errors(key: str, impact: ImpactUnit, processes: tuple[str, ...]) -> Iterator[str]:
@@ -371,7 +371,7 @@ def impact_errors(key: str, impact: ImpactUnit, processes: tuple[str, ...]) -> I
     yield from empty_text_errors(f"{key}.one", impact.one)
     yield from empty_text_errors(f"{key}.many", impact.many)
     if impact.expression:
-        yield from expression_errors(f"{key}.is", impact.expression, processes)
+        yield from expression_errors(f"{key}.expression", impact.expression, processes)
     if impact.per_batch and not impact.distinct:
         yield f"{key}.per_batch: applies only with `distinct`; add that key or remove this one"
     if sum(map(bool, (impact.rule, impact.oracle_metric, impact.expression))) > 1:

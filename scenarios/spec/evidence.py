@@ -41,7 +41,7 @@ class RecordSelection(SpecTable, frozen=True, kw_only=True):
         per_field (key `per`): Apply `first` and `last` separately for each value of this field.
     """
 
-    source: str = msgspec.field(default="", name="of")
+    source: str = ""
     subject_field: str = msgspec.field(default="", name="violating")
     faulted_process_field: str = msgspec.field(default="", name="faulted")
     only_cited: bool = msgspec.field(default=False, name="cited")
@@ -93,7 +93,7 @@ def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str
                 path = f"{key}.{option.encode_name}"
                 yield f"{path}: applies only to the records of `source`; add `source` or remove this key"
         return
-    yield from filtered_source_errors(f"{key}.of", selection.source, processes)
+    yield from filtered_source_errors(f"{key}.source", selection.source, processes)
     for name, count in (("first", selection.first), ("last", selection.last)):
         if count < 0:
             yield f"{key}.{name}: expected a positive number, not {count}"

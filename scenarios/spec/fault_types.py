@@ -9,13 +9,16 @@ FaultType = Literal[
     "restart",
     "delay",
     "skew",
-    "cut",
-    "slow",
+    "partition",
+    "latency",
     "loss",
     "reset",
     "drop_response",
     "hold_response",
 ]
+# The types that have another name in run records and in JSON, and the reverse.
+RECORDED_FAULT_TYPES: Final = {"partition": "cut", "latency": "slow"}
+FAULT_NAMES: Final = {recorded: name for name, recorded in RECORDED_FAULT_TYPES.items()}
 
 
 class FaultTypeInfo(NamedTuple):
@@ -24,8 +27,7 @@ class FaultTypeInfo(NamedTuple):
     Attributes:
         imperative, past: The words before the target, as in "pause w1" and "paused w1".
         present: The words after one target and after several, as in "w1 is paused".
-        required, optional: The stored keys that the `[[fault]]` table must and may have, besides the common ones.
-        name: The documented name, if it differs from the stored one.
+        required, optional: The keys that the `[[fault]]` table must and may have, besides the common ones.
         short_name: The name in narrow columns, if the full name is long.
         on_links: Whether the target is a set of links rather than a process.
         at_failpoint: Whether a failpoint can trigger the fault.
@@ -35,19 +37,24 @@ class FaultTypeInfo(NamedTuple):
     past: str
     present: tuple[str, str] | None = None
     required: tuple[str, ...] = ()
-    optional: tuple[str, ...] = ("ms",)
-    name: str = ""
+    optional: tuple[str, ...] = ("duration_ms",)
     short_name: str = ""
     on_links: bool = False
     at_failpoint: bool = False
 
 
-_SIGNAL_KEYS = ("ms", "hold", "where", "hits", "in_turn")
+_SIGNAL_KEYS = ("duration_ms", "hold", "where", "hits", "in_turn")
 _DOWN = ("is down", "are down")
 
+# By the type that run records use.
 FAULT_TYPES: Final[dict[str, FaultTypeInfo]] = {
     "pause": FaultTypeInfo(
-        "pause", "paused", ("is paused", "are paused"), required=("ms",), optional=_SIGNAL_KEYS, at_failpoint=True
+        "pause",
+        "paused",
+        ("is paused", "are paused"),
+        required=("duration_ms",),
+        optional=_SIGNAL_KEYS,
+        at_failpoint=True,
     ),
     "kill": FaultTypeInfo("kill", "killed", _DOWN, optional=_SIGNAL_KEYS, at_failpoint=True),
     "term": FaultTypeInfo("terminate", "terminated", _DOWN, optional=_SIGNAL_KEYS, at_failpoint=True),
@@ -56,23 +63,20 @@ FAULT_TYPES: Final[dict[str, FaultTypeInfo]] = {
         "delay",
         "delayed",
         ("delays requests", "delay requests"),
-        required=("ms",),
+        required=("duration_ms",),
         optional=("where", "hits"),
         at_failpoint=True,
     ),
     "skew": FaultTypeInfo(
         "skew the clock of", "skewed the clock of", ("has a skewed clock", "have skewed clocks"), required=("skew_ms",)
     ),
-    "cut": FaultTypeInfo(
-        "partition", "partitioned", ("is partitioned", "are partitioned"), name="partition", on_links=True
-    ),
+    "cut": FaultTypeInfo("partition", "partitioned", ("is partitioned", "are partitioned"), on_links=True),
     "slow": FaultTypeInfo(
         "add latency to",
         "added latency to",
         ("has added latency", "have added latency"),
         required=("delay_ms",),
-        optional=("jitter_ms", "ms"),
-        name="latency",
+        optional=("jitter_ms", "duration_ms"),
         on_links=True,
     ),
     "loss": FaultTypeInfo(
@@ -92,8 +96,11 @@ FAULT_TYPES: Final[dict[str, FaultTypeInfo]] = {
         "drop", "dropped", required=("where",), optional=("method", "hits"), short_name="drop", on_links=True
     ),
     "hold_response": FaultTypeInfo(
-        "delay", "delayed", required=("where", "ms"), optional=("method", "hits"), short_name="hold", on_links=True
+        "delay",
+        "delayed",
+        required=("where", "duration_ms"),
+        optional=("method", "hits"),
+        short_name="hold",
+        on_links=True,
     ),
 }
-# Stored name -> documented name, where they differ.
-FAULT_NAMES: Final = {stored: info.name for stored, info in FAULT_TYPES.items() if info.name}

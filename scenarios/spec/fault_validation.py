@@ -11,8 +11,7 @@ from typing import get_args
 
 import msgspec
 
-from scenarios.spec.aliases import documented_value
-from scenarios.spec.fault_types import FAULT_TYPES, FaultType
+from scenarios.spec.fault_types import FAULT_NAMES, FAULT_TYPES, FaultType
 from scenarios.spec.faults import FAILPOINT_FAULTS, LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.spec.link_targets import parse_link_target, parse_one_way_link, selected_links
 from scenarios.spec.links import LinkSpec, faultable_pairs, plan_proxies
@@ -21,7 +20,7 @@ from scenarios.spec.parts import duration_errors, find_trigger, unknown_setting_
 
 _SIGNAL_FAULTS: tuple[FaultType, ...] = ("pause", "kill", "term")
 _TYPE_SPECIFIC_FIELDS = (
-    "ms",
+    "duration_ms",
     "hold",
     "where",
     "method",
@@ -34,13 +33,13 @@ _TYPE_SPECIFIC_FIELDS = (
 )
 # Field -> the description of its valid values, for error messages.
 _EXPECTED_VALUE_BY_FIELD = {
-    "ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
+    "duration_ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
     "delay_ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
     "percent": "a percentage greater than 0 and at most 100",
     "skew_ms": "the clock offset in milliseconds, such as 500 or -500",
     "where": "{ FIELD = [VALUES] }",
 }
-_FAULT_WITH_DEFAULTS = Fault(do="restart", target="")
+_FAULT_WITH_DEFAULTS = Fault(type="restart", target="")
 _ATTRIBUTE_BY_KEY = {field.encode_name: field.name for field in msgspec.structs.fields(Fault)}
 
 
@@ -72,7 +71,7 @@ class SpecNames(msgspec.Struct, frozen=True):
 def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     yield from _trigger_errors(key, fault, known)
     yield from _field_errors(key, fault)
-    for name in ("at_ms", "after_ms", "ms", "delay_ms", "jitter_ms"):
+    for name in ("at_ms", "after_ms", "duration_ms", "delay_ms", "jitter_ms"):
         duration = getattr(fault, _ATTRIBUTE_BY_KEY[name])
         if duration is not None:
             yield from duration_errors(f"{key}.{name}", duration, known.setting_names)
@@ -100,10 +99,10 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     if bool(fault.on) == (fault.at_ms is not None):
         yield f"{key}: set either the `trigger` key or the `at_ms` key, but not both"
     elif trigger is not None and trigger.process not in known.processes:
-        yield f"{key}.on: unknown process {trigger.process!r}{format_choices(trigger.process, known.processes)}"
+        yield f"{key}.trigger: unknown process {trigger.process!r}{format_choices(trigger.process, known.processes)}"
     elif fault.on and trigger is None:
         yield (
-            f"{key}.on: invalid trigger {fault.on!r}; expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS', "
+            f"{key}.trigger: invalid trigger {fault.on!r}; expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS', "
             "where PROCESS is a process in this spec"
         )
     elif trigger is not None and at_failpoint and is_process_fault and trigger.process != fault.target:
@@ -114,13 +113,13 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
 def _trigger_option_errors(key: str, fault: Fault, *, at_failpoint: bool) -> Iterator[str]:
     if at_failpoint and fault.do not in FAILPOINT_FAULTS:
         yield (
-            f"{key}.on: a failpoint cannot trigger {documented_value(fault.do)!r} faults; "
+            f"{key}.trigger: a failpoint cannot trigger {fault.type!r} faults; "
             "use 'trace:EVENT@PROCESS' (failpoints are traced too) or `at_ms`"
         )
     if at_failpoint and fault.after_ms:
         yield f"{key}.after_ms: cannot be used with a failpoint trigger"
     if not at_failpoint and fault.do == "delay":
-        yield f"{key}.on: a 'delay' fault requires a failpoint trigger"
+        yield f"{key}.trigger: a 'delay' fault requires a failpoint trigger"
     if not at_failpoint and fault.block_earlier_hits:
         yield f"{key}.hold: requires a failpoint trigger"
     if (
@@ -142,12 +141,9 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
         attribute = _ATTRIBUTE_BY_KEY[name]
         given = getattr(fault, attribute) != getattr(_FAULT_WITH_DEFAULTS, attribute)
         if name in info.required and not given:
-            yield (
-                f"{key}.{name}: required for {documented_value(fault.do)!r} faults; "
-                f"expected {_EXPECTED_VALUE_BY_FIELD[name]}"
-            )
+            yield (f"{key}.{name}: required for {fault.type!r} faults; expected {_EXPECTED_VALUE_BY_FIELD[name]}")
         elif given and name not in (*info.required, *info.optional):
-            yield f"{key}.{name}: not supported by {documented_value(fault.do)!r} faults; remove it"
+            yield f"{key}.{name}: not supported by {fault.type!r} faults; remove it"
     if fault.where and (len(fault.where) != 1 or not all(fault.where.values())):
         yield f"{key}.where: must list exactly one field, with at least one value to match"
     if fault.where and fault.nth > 1:
@@ -201,4 +197,4 @@ def _unknown_target_error(target: str, known: SpecNames) -> str | None:
     )
 
 
-assert set(FAULT_TYPES) == set(get_args(FaultType))
+assert {FAULT_NAMES.get(recorded, recorded) for recorded in FAULT_TYPES} == set(get_args(FaultType))

@@ -15,15 +15,15 @@ Each fault has exactly one trigger, which is one of these:
 
 A target can also be part of a backend. The role `kv.leader` means the server that is the leader when the fault starts.
 
-Some attributes of `Fault` have a different key in TOML. For example, "do (key `type`)" below means that a spec writes
-`type` for the attribute `do`.
+Some attributes of `Fault` have a different key in TOML. For example, "on (key `trigger`)" below means that a spec
+writes `trigger` for the attribute `on`.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
-from scenarios.spec.fault_types import FAULT_TYPES, FaultType
+from scenarios.spec.fault_types import FAULT_TYPES, RECORDED_FAULT_TYPES, FaultType
 from scenarios.spec.parts import DurationSpec, SpecTable
 
 LINK_FAULTS = tuple(stored for stored, info in FAULT_TYPES.items() if info.on_links)
@@ -36,7 +36,6 @@ class Fault(SpecTable, frozen=True, kw_only=True):
     """One `[[fault]]` table.
 
     Attributes:
-        do (key `type`): The fault type.
         target: A process, a server or a role. A network fault targets links instead: "A > B" is the traffic from A to
             B, and "A B | C D" is all traffic between the two sides.
         on (key `trigger`): The trace event or failpoint that triggers the fault.
@@ -53,19 +52,19 @@ class Fault(SpecTable, frozen=True, kw_only=True):
         times_per_value (key `hits`): How many times the fault applies to each value that `where` lists.
         in_turn: Whether each occurrence of the trigger affects the next of several numbered processes. With the target
             `w`, the first occurrence affects `w1`, the second `w2`, and so on.
-        delay_ms, jitter_ms: The latency that a `slow` fault adds, and its random variation.
+        delay_ms, jitter_ms: The latency that a `latency` fault adds, and its random variation.
         percent: The percentage of messages that a `loss` fault drops.
         skew_ms: How far a `skew` fault sets the process's wall clock ahead. Timers are unaffected.
         when: A condition, "SETTING=VALUE". The fault is injected only if it holds.
         reason: The real-world event that the fault represents, for display.
     """
 
-    do: FaultType
+    type: FaultType
     target: str
-    on: str = ""
+    on: str = msgspec.field(default="", name="trigger")
     at_ms: DurationSpec | None = None
     after_ms: DurationSpec = 0
-    duration_ms: DurationSpec = msgspec.field(default="", name="ms")
+    duration_ms: DurationSpec = ""
     nth: int = 1
     block_earlier_hits: bool | int = msgspec.field(default=False, name="hold")
     where: dict[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
@@ -77,7 +76,12 @@ class Fault(SpecTable, frozen=True, kw_only=True):
     percent: float = 0.0
     skew_ms: float = 0.0
     when: str = ""
-    reason: str = msgspec.field(default="", name="why")
+    reason: str = ""
+
+    @property
+    def do(self) -> str:
+        """The type as run records name it, such as "cut" for a partition."""
+        return RECORDED_FAULT_TYPES.get(self.type, self.type)
 
     @property
     def where_values(self) -> tuple[str, ...]:

@@ -33,10 +33,10 @@ class MatrixSpec(SpecTable, frozen=True):
 
     rows: str
     columns: str
-    caption: str = msgspec.field(default="", name="says")
-    metrics: tuple[str, ...] = msgspec.field(default=(), name="figures")
+    caption: str = ""
+    metrics: tuple[str, ...] = ()
     starred: dict[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
-    footnote: str = msgspec.field(default="", name="star")
+    footnote: str = ""
 
 
 def matrix_errors(matrix: MatrixSpec, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:

@@ -4,8 +4,7 @@ A spec describes how to reproduce one failure: the processes to start, the fault
 the difference. The two variants differ only in their settings.
 
 Spec authors use an attribute's name as its TOML key, unless the docstring gives another key, as in "is_live (key
-`live`)". If a field's `name=` differs from that key, it is an older spelling that is still accepted (see
-`scenarios.spec.aliases`).
+`live`)".
 """
 
 from typing import Literal
@@ -53,9 +52,9 @@ class ScenarioInfo(SpecTable, frozen=True):
     mechanism: Mechanism = ""
     duration_s: float = 60.0
     summary: str = ""
-    must_run_alone: bool = msgspec.field(default=False, name="alone")
+    must_run_alone: bool = msgspec.field(default=False, name="run_alone")
     original_time_scale: float = msgspec.field(default=1.0, name="exact_scale")
-    typical_durations_s: tuple[float, float] = msgspec.field(default=(0.0, 0.0), name="usual_s")
+    typical_durations_s: tuple[float, float] = (0.0, 0.0)
     core_share: float = 0.0
 
 
@@ -79,8 +78,8 @@ class OriginalReport(SpecTable, frozen=True):
     failure: str = msgspec.field(default="", name="action")
     impact: str = msgspec.field(default="", name="result")
     patterns: tuple[str, ...] = ()
-    fixes: tuple[str, ...] = msgspec.field(default=(), name="canonical")
-    references: tuple[str, ...] = msgspec.field(default=(), name="real_world")
+    fixes: tuple[str, ...] = ()
+    references: tuple[str, ...] = ()
 
 
 class SettingSpec(SpecTable, frozen=True):
@@ -101,16 +100,16 @@ class SettingSpec(SpecTable, frozen=True):
     name: str
     values: tuple[str, ...]
     broken: str
-    fixed: str = msgspec.field(name="canonical")
+    fixed: str
     help: str = ""
     # Processes must read a live setting with `process.setting(name)` on each use. A setting that is passed as an
     # argument (`args = { x = "$name" }`) is read once, so it cannot be live.
-    is_live: bool = msgspec.field(default=False, name="hot")
-    live_caveat: str = msgspec.field(default="", name="late")
+    is_live: bool = msgspec.field(default=False, name="live")
+    live_caveat: str = ""
     patterns: tuple[str, ...] = ()
-    fixes: tuple[str, ...] = msgspec.field(default=(), name="cures")
-    configures_failure: bool = msgspec.field(default=False, name="staged")
-    unsupported: dict[str, str] = msgspec.field(default_factory=dict, name="refused")
+    fixes: tuple[str, ...] = ()
+    configures_failure: bool = False
+    unsupported: dict[str, str] = msgspec.field(default_factory=dict)
     renamed_values: dict[str, str] = msgspec.field(default_factory=dict, name="formerly")
 
     def value_in(self, variant: str) -> str:
@@ -121,8 +120,8 @@ class SettingSpec(SpecTable, frozen=True):
 class Conflict(SpecTable, frozen=True):
     """A `[[conflict]]` table: setting values that cannot be combined, and the reason."""
 
-    settings: dict[str, str] = msgspec.field(name="toggles")
-    reason: str = msgspec.field(name="why")
+    settings: dict[str, str]
+    reason: str
 
 
 class VerdictRule(SpecTable, frozen=True):
@@ -136,8 +135,8 @@ class VerdictRule(SpecTable, frozen=True):
             A rule about lost, duplicated, stale or wrong data does not belong here.
     """
 
-    violation_rule: str = msgspec.field(default="", name="bad")
-    min_violations: int = msgspec.field(default=1, name="at_least")
+    violation_rule: str = msgspec.field(default="", name="rule")
+    min_violations: int = 1
     max_violations: int = 0
     timing_rules: tuple[str, ...] = ()
 
@@ -168,11 +167,11 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     """
 
     scenario: ScenarioInfo
-    report: OriginalReport = msgspec.field(default=OriginalReport(), name="seed")
-    processes: tuple[ProcessSpec, ...] = msgspec.field(name="proc")
+    report: OriginalReport = OriginalReport()
+    processes: tuple[ProcessSpec, ...] = msgspec.field(name="process")
     backends: dict[str, Backend] = msgspec.field(default_factory=dict, name="backend")
     links: tuple[LinkSpec, ...] = msgspec.field(default=(), name="link")
-    settings: tuple[SettingSpec, ...] = msgspec.field(name="toggle")
+    settings: tuple[SettingSpec, ...] = msgspec.field(name="setting")
     conflicts: tuple[Conflict, ...] = msgspec.field(default=(), name="conflict")
     matrix: MatrixSpec | None = None
     faults: tuple[Fault, ...] = msgspec.field(default=(), name="fault")
@@ -180,7 +179,7 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     observables: tuple[Observable, ...] = msgspec.field(default=(), name="observable")
     view: View = View()
     window: VulnerableWindow | None = None
-    errata: tuple[str, ...] = msgspec.field(default=(), name="erratum")
+    errata: tuple[str, ...] = ()
     drill: DrillSpec = DrillSpec()
     demo: DemoSpec | None = None
 

@@ -4,9 +4,7 @@ An invalid spec never starts a run. All of its errors are reported at once, each
 """
 
 import math
-import re
 from collections.abc import Iterator
-from contextlib import suppress
 from itertools import islice
 from typing import Any
 
@@ -16,15 +14,14 @@ from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.input_limits import SPEC_NUMBER_MAX
 from cluster.text.schema import SchemaCheck
-from scenarios.spec.aliases import ALIASES, convert_to_internal_names, path_as_written
 from scenarios.spec.consistency import numbered_process_names, spec_errors
 from scenarios.spec.faults import expand_in_turn_faults
+from scenarios.spec.json_names import json_name_errors
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.positions import line_by_key, nearest_line
 from scenarios.spec.processes import expand_process_counts
 
 ERRORS_SHOWN_MAX = 100
-_TABLE_REFERENCE = re.compile(r"\b(?:proc|toggle)\[\d+\]")  # a key path inside the text of an error message
 
 
 class Problem(msgspec.Struct, frozen=True):
@@ -44,23 +41,18 @@ class SpecCheck(msgspec.Struct, frozen=True):
     """The result of validating a spec.
 
     Attributes:
-        spec: The spec as written, with invalid values replaced; None if the text is not TOML.
-        spellings: Some keys and tables have two accepted names. This maps the internal name to the one in the file,
-            such as `{"toggle": "setting"}`.
-        line_numbers: The line of each key, by its path as the file spells it, such as `setting[0].name`.
+        spec: The spec as written, with invalid values replaced; None if the text is not TOML, or has renamed keys.
+        line_numbers: The line of each key, by its path, such as `setting[0].name`.
     """
 
     file: str
     spec: IncidentSpec | None
     problems: tuple[Problem, ...]
-    spellings: dict[str, str] = {}
     line_numbers: dict[str, int] = {}
 
     def locate(self, error: str) -> Problem:
-        """Convert an error such as "toggle[0].name: ..." to a `Problem`, with its line and the file's own key names."""
-        path, _, message = error.partition(": ")
-        key = path_as_written(path, self.spellings)
-        message = _TABLE_REFERENCE.sub(lambda table: path_as_written(table[0], self.spellings), message)
+        """Convert an error such as "setting[0].name: ..." to a `Problem` with its line."""
+        key, _, message = error.partition(": ")
         return Problem(self.file, nearest_line(key, self.line_numbers), key, " ".join(message.splitlines()))
 
 
@@ -85,22 +77,28 @@ def check_spec(text: str, file: str) -> SpecCheck:
         document = parse_toml(text)
     except DocumentError as error:
         return SpecCheck(file, None, (Problem(file, error.line, "", error.reason + _format_column(error)),))
-    spellings = convert_to_internal_names(document)
-    for setting in document["toggle"] if isinstance(document.get("toggle"), list) else ():
+    # Renamed keys are reported alone: each would also count as a missing key, and hide the keys below it.
+    spec = None
+    errors = list(islice(json_name_errors(document), ERRORS_SHOWN_MAX))
+    if not errors:
+        spec, errors = _convert_and_validate(document)
+    checked = SpecCheck(file, spec, (), line_by_key(text) if errors else {})
+    problems = sorted(dict.fromkeys(map(checked.locate, errors)), key=lambda problem: problem.line)
+    return msgspec.structs.replace(checked, problems=tuple(problems[:ERRORS_SHOWN_MAX]))
+
+
+def _convert_and_validate(document: dict[str, Any]) -> tuple[IncidentSpec, list[str]]:
+    for setting in document["setting"] if isinstance(document.get("setting"), list) else ():
         if isinstance(setting, dict):
             setting.setdefault("values", [])  # see `_with_implied_allowed_values`
     errors = list(islice(number_errors(document), ERRORS_SHOWN_MAX))
-    spec = None
-    if not errors:
-        with suppress(msgspec.ValidationError):  # the fast path for a valid spec
-            spec = _with_implied_allowed_values(msgspec.convert(document, IncidentSpec))
-    if spec is not None:
-        errors = list(islice(spec_errors(spec), ERRORS_SHOWN_MAX))
-    else:
-        spec, errors = _repair_and_validate(document, errors)
-    checked = SpecCheck(file, spec, (), spellings, line_by_key(text) if errors else {})
-    problems = sorted(dict.fromkeys(map(checked.locate, errors)), key=lambda problem: problem.line)
-    return msgspec.structs.replace(checked, problems=tuple(problems[:ERRORS_SHOWN_MAX]))
+    if errors:
+        return _repair_and_validate(document, errors)
+    try:
+        spec = _with_implied_allowed_values(msgspec.convert(document, IncidentSpec))  # the fast path for a valid spec
+    except msgspec.ValidationError:
+        return _repair_and_validate(document, errors)
+    return spec, list(islice(spec_errors(spec), ERRORS_SHOWN_MAX))
 
 
 def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[IncidentSpec, list[str]]:
@@ -108,7 +106,7 @@ def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[I
 
     `errors` holds the errors found so far. Return the repaired spec and all errors, including those in `errors`.
     """
-    schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX, ALIASES)
+    schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX)
     spec = _with_implied_allowed_values(msgspec.convert(schema.repaired, IncidentSpec))
     reported = {error.partition(": ")[0] for error in errors}
     for error in islice(spec_errors(spec), ERRORS_SHOWN_MAX):
@@ -162,4 +160,4 @@ def without_invalid_numbers(value: Any) -> Any:
 
 def _is_unlimited_argument(key: str, value: float) -> bool:
     """Return whether this is an infinite process argument, which the incident's own code may read as "no limit"."""
-    return key.startswith("proc[") and ".args." in key and math.isinf(value)
+    return key.startswith("process[") and ".args." in key and math.isinf(value)

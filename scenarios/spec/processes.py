@@ -18,8 +18,8 @@ class ProcessSpec(SpecTable, frozen=True):
     """One process, or a group of identical ones.
 
     Attributes:
-        app: The module that the process runs, relative to `scenarios`. A pack names a module in its own directory
-            instead.
+        module: The module that the process runs, relative to `scenarios`. A pack names a module in its own
+            directory instead.
         count: The number of copies to start. For example, the name `n` with a count of 50 gives `n1` to `n50`. A count
             of 0 starts one process, whose name has no number.
         args: `$name` expands to a setting's value and `$workload` to the generated workload. Numbers whose key ends
@@ -34,19 +34,14 @@ class ProcessSpec(SpecTable, frozen=True):
     """
 
     name: str
-    app: str
+    module: str
     count: int = 0
     args: dict[str, Any] = msgspec.field(default_factory=dict)
-    baseline_args: dict[str, Any] = msgspec.field(default_factory=dict, name="calm")
+    baseline_args: dict[str, Any] = msgspec.field(default_factory=dict)
     client: bool = False
     editor: bool = False
     start_on: str = ""
     when: str = ""
-
-    @property
-    def module(self) -> str:
-        """The module that the process runs, relative to `scenarios`."""
-        return self.app
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -75,7 +70,7 @@ def process_count_errors(procs: Iterable[ProcessSpec]) -> Iterator[str]:
     """Yield an error for each table whose `count` is out of range."""
     for i, proc in enumerate(procs):
         if not 0 <= proc.count <= COUNT_MAX:
-            yield f"proc[{i}].count: expected at most {COUNT_MAX}, not {proc.count}"
+            yield f"process[{i}].count: expected at most {COUNT_MAX}, not {proc.count}"
 
 
 def with_valid_counts(procs: Iterable[ProcessSpec]) -> tuple[ProcessSpec, ...]:
@@ -101,7 +96,7 @@ def proc_errors(
     processes: dict[str, int] = {}  # name -> the first entry that has it
     settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}
     for i, proc in enumerate(procs):
-        key = f"proc[{i}]"
+        key = f"process[{i}]"
         if not all(map(NAME.match, proc.names)):
             yield (
                 f"{key}.name: invalid name {proc.names[-1]!r}; "
@@ -111,7 +106,7 @@ def proc_errors(
             yield f"{key}.name: the name {proc.name!r} is reserved for a link proxy"
         for name in proc.names:
             if processes.setdefault(name, i) != i:
-                yield f"{key}.name: the name {name!r} is already used by proc[{processes[name]}]"
+                yield f"{key}.name: the name {name!r} is already used by process[{processes[name]}]"
         if proc.when and proc.when not in settings:
             yield unknown_setting_error(f"{key}.when", proc.when, settings)
         yield from _argument_errors(key, proc, allowed_values, live_settings)
@@ -124,8 +119,8 @@ def proc_errors(
             or trigger.process in proc.names
         ):
             yield (
-                f"proc[{i}].start_on: expected 'trace:EVENT@PROCESS', where PROCESS is another process in this spec, "
-                f"not {proc.start_on!r}"
+                f"process[{i}].start_on: expected 'trace:EVENT@PROCESS', where PROCESS is another process in this "
+                f"spec, not {proc.start_on!r}"
             )
 
 
@@ -155,4 +150,5 @@ def _argument_errors(
                 "read it with process.setting() instead"
             )
     for name in proc.baseline_args.keys() - proc.args.keys():
-        yield f"{key}.calm.{name}: cannot override a key that is not in `args`{format_choices(name, proc.args)}"
+        choices = format_choices(name, proc.args)
+        yield f"{key}.baseline_args.{name}: cannot override a key that is not in `args`{choices}"

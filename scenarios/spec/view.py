@@ -37,8 +37,8 @@ class ColumnStage(_ViewTable, frozen=True):
             instead of `text`.
     """
 
-    of: str
-    text: str = msgspec.field(default="", name="says")
+    of: str = msgspec.field(name="source")
+    text: str = ""
     where: dict[str, str] = {}
     row: str = ""
     value: str = ""
@@ -67,7 +67,7 @@ class Column(_ViewTable, frozen=True):
     """
 
     title: str
-    of: str = ""
+    of: str = msgspec.field(default="", name="source")
     stage: tuple[ColumnStage, ...] = ()
     show: str = "count"
     where: dict[str, str] = {}
@@ -109,7 +109,7 @@ class Curve(_ViewTable, frozen=True, kw_only=True):
     """
 
     title: str
-    of: str
+    of: str = msgspec.field(name="source")
     show: str
     full: float
     depth: float = 0.0

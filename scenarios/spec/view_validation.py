@@ -54,7 +54,7 @@ def _layout_errors(view: View, processes: tuple[str, ...]) -> Iterator[str]:
 
 
 def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterator[str]:
-    yield from source_errors(f"{key}.of", curve.of, processes)
+    yield from source_errors(f"{key}.source", curve.of, processes)
     if curve.full <= 0:
         yield f"{key}.full: expected a positive number, not {curve.full:g}"
     if curve.depth < 0:
@@ -67,7 +67,7 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
 
 def _stage_errors(key: str, column: Column) -> Iterator[str]:
     for i, stage in enumerate(column.stage):
-        for name, template in (("says", stage.text), ("value", stage.value)):
+        for name, template in (("text", stage.text), ("value", stage.value)):
             if template.count("{") > _STAGE_PLACEHOLDERS_MAX:
                 yield f"{key}.stage[{i}].{name}: expected at most {_STAGE_PLACEHOLDERS_MAX} placeholders"
 
@@ -76,7 +76,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
     if bool(column.of) == bool(column.stage):
         yield f"{key}: set either the `source` key or the `stage` key, but not both"
     for i, part in enumerate(selectors_of(column)):
-        yield from source_errors(f"{key}.stage[{i}].of" if column.stage else f"{key}.of", part.of, processes)
+        yield from source_errors(f"{key}.stage[{i}].source" if column.stage else f"{key}.source", part.of, processes)
     yield from _stage_errors(key, column)
     for source in column.until:
         yield from source_errors(f"{key}.until", source, processes)
@@ -91,7 +91,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
         )
     elif parse_show(column)[0] == "each" and (parsed := find_source(column.of)) is not None and not parsed.name:
         yield (
-            f"{key}.of: must name a process when `show` is 'each FIELD', "
+            f"{key}.source: must name a process when `show` is 'each FIELD', "
             "because records from different processes have no defined order"
         )
     for name, test in (("bad", column.bad), ("good", column.good)):

@@ -7,13 +7,13 @@ An implemented incident is described from its spec. An unimplemented incident ha
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-import msgspec
 from msgspec.structs import replace
 
 from scenarios.original_reports import IncidentSummary
-from scenarios.records.outcome import fault_name, format_incident_number
+from scenarios.records.outcome import format_incident_number
 from scenarios.spec.causes import cause_names, spec_for_cause
 from scenarios.spec.faults import Fault
+from scenarios.spec.json_names import spec_to_json
 from scenarios.spec.model import IncidentSpec, OriginalReport
 from scenarios.spec.parts import DurationSpec
 from scenarios.verdict.run_summary import mask_controls_by_line
@@ -101,12 +101,6 @@ def spec_sections(spec: IncidentSpec) -> Sections:
     )
 
 
-def spec_to_json(spec: IncidentSpec) -> dict[str, Any]:
-    document = msgspec.to_builtins(spec)
-    assert isinstance(document, dict)
-    return document
-
-
 def format_unimplemented_incident(row: IncidentSummary) -> str:
     """Describe an incident that is not implemented."""
     lines = [
@@ -123,9 +117,7 @@ def unimplemented_incident_sections(row: IncidentSummary) -> Sections:
 
 
 def unimplemented_incident_to_json(row: IncidentSummary) -> dict[str, Any]:
-    document = msgspec.to_builtins(row)
-    assert isinstance(document, dict)
-    return document | {"built": False}
+    return spec_to_json(row) | {"built": False}
 
 
 def _original_report_lines(report: OriginalReport) -> list[str]:
@@ -188,9 +180,7 @@ def _describe_fault(fault: Fault, series_end: Fault) -> str:
     "Hit 10" is the tenth time that the trigger occurs, here a failpoint in the process w1.
     `fault` and `series_end` are the first and last faults of a series (see `_describe_faults`).
     """
-    text = f"{fault_name(fault.do)} {fault.target}" + (
-        f" to {series_end.target} in turn" if series_end is not fault else ""
-    )
+    text = f"{fault.type} {fault.target}" + (f" to {series_end.target} in turn" if series_end is not fault else "")
     text += f" (+{_format_duration(fault.delay_ms)})" if fault.delay_ms else ""
     text += f" ({fault.percent:g}%)" if fault.percent else ""
     text += "".join(f" where {field} is {', '.join(values)}" for field, values in fault.where.items())

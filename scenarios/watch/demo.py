@@ -13,6 +13,7 @@ Invariants:
 import re
 from collections.abc import Callable, Iterable
 
+from scenarios.records.outcome import fault_name
 from scenarios.spec.demo import Caption, DemoSpec, HeadlineNumber, headline_number_test
 from scenarios.spec.sources import evaluate_test, format_value, parse_source
 from scenarios.watch.cells import format_cell
@@ -139,11 +140,12 @@ def _trigger_time_ns(run: RunView, caption: Caption, headline_value: float) -> i
     if test := headline_number_test(trigger):
         return 0 if run.workload_start_ns and evaluate_test(test, headline_value) else None
     kind, _, argument = trigger.partition(":")
+    faults = [fault for fault in run.faults if fault_name(fault.fault_type) == argument]
     trigger_times: dict[str, Callable[[], Iterable[int]]] = {
         "begin": lambda: [run.workload_start_ns] if run.workload_start_ns else [],
         "window": lambda: run.window_opens_ns,
-        "fault": lambda: [fault.started_ns for fault in run.faults if fault.fault_type == argument],
-        "after": lambda: [fault.ended_ns for fault in run.faults if fault.fault_type == argument and fault.ended_ns],
+        "fault": lambda: [fault.started_ns for fault in faults],
+        "after": lambda: [fault.ended_ns for fault in faults if fault.ended_ns],
         "verdict": lambda: [run.now_ns] if run.outcome is not None and run.outcome.verdict == argument else [],
     }
     return min(trigger_times[kind]() if kind in trigger_times else _first_record_times_ns(run, trigger), default=None)

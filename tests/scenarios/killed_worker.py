@@ -15,7 +15,7 @@ from scenarios.run.runner import RunOptions, run
 
 if __name__ == "__main__":
     incident = load_incident("stale-lock-holder")
-    fault = msgspec.structs.replace(incident.spec.faults[0], do="kill", duration_ms="100")
+    fault = msgspec.structs.replace(incident.spec.faults[0], type="kill", duration_ms="100")
     processes = tuple(process for process in incident.spec.processes if process.name != "w2")
     spec = msgspec.structs.replace(incident.spec, faults=(fault,), processes=processes)
     changed = msgspec.structs.replace(incident, spec=spec)

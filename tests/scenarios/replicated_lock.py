@@ -25,7 +25,7 @@ if __name__ == "__main__":
         links=(LinkSpec("redis2", "redis"),),
         faults=(
             *incident.spec.faults,
-            Fault(do="cut", target="redis1 | redis2", on="trace:worker.holds_all@w1", duration_ms="200"),
+            Fault(type="partition", target="redis1 | redis2", on="trace:worker.holds_all@w1", duration_ms="200"),
         ),
     )
     changed = msgspec.structs.replace(incident, spec=card)

@@ -18,8 +18,8 @@ def test_skew_takes_effect_when_confirmed_and_overlapping_skews_add_up(tmp_path:
     later: list[tuple[float, object]] = []
     log = FaultLog(LineFile(tmp_path / "faults.jsonl"))
     clocks = ClockFaults(log, lambda name, ms: told.append((name, ms)), lambda ms, do: later.append((ms, do)))
-    ahead = FaultStep(0, Fault(do="skew", target="w1", skew_ms=2_000), None, 0, 0, None, 0, 0, 2_000)
-    behind = FaultStep(1, Fault(do="skew", target="w1", skew_ms=-500), None, 0, 0, 1_000, 0, 0, -500)
+    ahead = FaultStep(0, Fault(type="skew", target="w1", skew_ms=2_000), None, 0, 0, None, 0, 0, 2_000)
+    behind = FaultStep(1, Fault(type="skew", target="w1", skew_ms=-500), None, 0, 0, 1_000, 0, 0, -500)
     clocks.begin(ahead, ("w1",))
     assert not log.has_started(ahead)
     clocks.begin(behind, ("w1",))

@@ -103,7 +103,7 @@ async def test_crash_without_a_restart_has_no_end(tmp_path: Path) -> None:
 
 async def test_planned_kill_outlasts_a_manual_crash(tmp_path: Path) -> None:
     """Only an explicit restart starts the process earlier."""
-    run = Run(tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", duration_ms=60_000))
+    run = Run(tmp_path, Fault(on="trace:a@w2", type="kill", target="w1", duration_ms=60_000))
     run.obey("crash w1 w2 1ms")
     for name in ("w1", "w2"):
         run.kernel.on_exited(name, -signal.SIGKILL, 5)
@@ -116,7 +116,7 @@ async def test_planned_kill_outlasts_a_manual_crash(tmp_path: Path) -> None:
 
 
 async def test_planned_restart_starts_a_manually_crashed_process(tmp_path: Path) -> None:
-    run = Run(tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", duration_ms=1))
+    run = Run(tmp_path, Fault(on="trace:a@w2", type="kill", target="w1", duration_ms=1))
     run.obey("crash w1")
     run.kernel.on_exited("w1", -signal.SIGKILL, 5)
     run.timeline.on_trace_event("a", "w2")
@@ -126,7 +126,7 @@ async def test_planned_restart_starts_a_manually_crashed_process(tmp_path: Path)
 
 async def test_planned_pause_holds_a_manually_paused_process(tmp_path: Path) -> None:
     """The planned pause lasts its full time, although the kernel does not report a second SIGSTOP."""
-    run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", duration_ms=60_000))
+    run = Run(tmp_path, Fault(on="trace:a@w2", type="pause", target="w1", duration_ms=60_000))
     run.obey("pause w1 1ms")
     run.kernel.on_stopped("w1", 5)
     run.timeline.on_trace_event("a", "w2")
@@ -158,7 +158,7 @@ async def test_external_stop_counts_as_a_manual_fault(tmp_path: Path) -> None:
 
 
 async def test_healing_a_planned_pause_counts_as_a_manual_change(tmp_path: Path) -> None:
-    run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", duration_ms=60_000))
+    run = Run(tmp_path, Fault(on="trace:a@w2", type="pause", target="w1", duration_ms=60_000))
     run.timeline.on_trace_event("a", "w2")
     run.kernel.on_stopped("w1", 5)
     assert run.obey("heal") == "heal w1"

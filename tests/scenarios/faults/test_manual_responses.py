@@ -94,7 +94,7 @@ async def test_responses_are_held_per_value_and_others_pass(tmp_path: Path) -> N
 
 async def test_manual_and_planned_faults_count_hits_separately(tmp_path: Path) -> None:
     card = Fault(
-        do="hold_response",
+        type="hold_response",
         target="checkout > payd",
         at_ms=0,
         duration_ms=100,

@@ -36,9 +36,9 @@ async def test_kill_at_a_failpoint_stops_the_process_and_kills_it_if_approved(tm
 
 
 def test_simultaneous_faults_share_one_prompt(tmp_path: Path) -> None:
-    both = [Fault(on="trace:filled@w1", do="pause", target=target, duration_ms=5) for target in ("w1", "w2")]
+    both = [Fault(on="trace:filled@w1", type="pause", target=target, duration_ms=5) for target in ("w1", "w2")]
     timeline, asked, steps = asking(
-        Kernel(), tmp_path, *both, Fault(on="trace:emptied@w1", do="pause", target="w1", duration_ms=5)
+        Kernel(), tmp_path, *both, Fault(on="trace:emptied@w1", type="pause", target="w1", duration_ms=5)
     )
     timeline.on_trace_event("filled", "w1")
     assert asked == [(["pause w1", "pause w2"], "")]
@@ -49,7 +49,9 @@ def test_simultaneous_faults_share_one_prompt(tmp_path: Path) -> None:
 
 def test_pause_target_is_known_before_the_kernel_reports_the_stop(tmp_path: Path) -> None:
     """The target is already frozen with the other processes, and must not resume with them."""
-    timeline, _, steps = asking(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", duration_ms=5))
+    timeline, _, steps = asking(
+        Kernel(), tmp_path, Fault(on="trace:filled@w1", type="pause", target="w2", duration_ms=5)
+    )
     timeline.on_trace_event("filled", "w1")
     assert timeline.processes.pending_pauses == frozenset()
     timeline.approve(steps[0])
@@ -57,7 +59,7 @@ def test_pause_target_is_known_before_the_kernel_reports_the_stop(tmp_path: Path
 
 
 def test_delay_is_prompted_before_the_workload_and_then_armed(tmp_path: Path) -> None:
-    slow = Fault(on="failpoint:pay.in_flight@r", do="delay", target="r", duration_ms=900, where={"payment": ("p-1",)})
+    slow = Fault(on="failpoint:pay.in_flight@r", type="delay", target="r", duration_ms=900, where={"payment": ("p-1",)})
     armed: list[tuple[str, Arm]] = []
     timeline, asked, steps = asking(Kernel(), tmp_path, slow)
     timeline.arm_process = lambda process, arm: armed.append((process, arm))

@@ -19,17 +19,17 @@ from scenarios.spec.link_rules import LinkRule
 from scenarios.spec.link_targets import DirectedLink
 
 AT_LINE = Fault(
-    on="failpoint:pay.before@w1", do="pause", target="w1", duration_ms="ttl_ms * 2", nth=3, block_earlier_hits=True
+    on="failpoint:pay.before@w1", type="pause", target="w1", duration_ms="ttl_ms * 2", nth=3, block_earlier_hits=True
 )
-ON_HEARING = Fault(on="trace:lock.acquired@w2", do="pause", target="w1", duration_ms="ttl_ms", nth=2)
+ON_HEARING = Fault(on="trace:lock.acquired@w2", type="pause", target="w1", duration_ms="ttl_ms", nth=2)
 KILLS = tuple(
-    Fault(on="failpoint:refund.committed@r", do="kill", target="r", duration_ms="1", nth=nth) for nth in (2, 4)
+    Fault(on="failpoint:refund.committed@r", type="kill", target="r", duration_ms="1", nth=nth) for nth in (2, 4)
 )
 TWO_PAUSES = tuple(
-    Fault(on=f"trace:{event}@w2", do="pause", target="w1", duration_ms=ms)
+    Fault(on=f"trace:{event}@w2", type="pause", target="w1", duration_ms=ms)
     for event, ms in (("first", 1), ("second", 60_000))
 )
-CUT = Fault(on="trace:lock.acquired@w2", do="cut", target="w1 | redis", duration_ms="ttl_ms")
+CUT = Fault(on="trace:lock.acquired@w2", type="partition", target="w1 | redis", duration_ms="ttl_ms")
 
 
 class Kernel:
@@ -128,7 +128,7 @@ async def test_kill_hits_are_counted_across_restarts(tmp_path: Path) -> None:
 
 def test_values_that_were_hit_are_not_armed_again(tmp_path: Path) -> None:
     slow = Fault(
-        on="failpoint:pay.in_flight@r", do="delay", target="r", duration_ms=900, where={"payment": ("p-1", "p-2")}
+        on="failpoint:pay.in_flight@r", type="delay", target="r", duration_ms=900, where={"payment": ("p-1", "p-2")}
     )
     timeline = timeline_of(Kernel(), tmp_path, slow)
     assert timeline.arm_messages("r") == [
@@ -187,7 +187,7 @@ async def test_process_paused_by_two_steps_resumes_after_the_last(tmp_path: Path
 
 async def test_dead_process_is_no_longer_held(tmp_path: Path) -> None:
     kernel = Kernel()
-    timeline = timeline_of(kernel, tmp_path, TWO_PAUSES[1], Fault(on="trace:second@w2", do="kill", target="w1"))
+    timeline = timeline_of(kernel, tmp_path, TWO_PAUSES[1], Fault(on="trace:second@w2", type="kill", target="w1"))
     timeline.on_trace_event("second", "w2")
     timeline.processes.on_stopped("w1", 1)
     assert timeline.processes.on_exited("w1", -signal.SIGKILL, 2)
@@ -200,7 +200,7 @@ async def test_kill_of_a_dead_process_keeps_it_down(tmp_path: Path) -> None:
     """The operator killed it first. The step still lasts its full time, and the longer of the two applies."""
     kernel = Kernel()
     kills = (
-        Fault(on=f"trace:{event}@w2", do="kill", target="w1", duration_ms=ms) for event, ms in (("a", 1), ("b", 250))
+        Fault(on=f"trace:{event}@w2", type="kill", target="w1", duration_ms=ms) for event, ms in (("a", 1), ("b", 250))
     )
     timeline = timeline_of(kernel, tmp_path, *kills)
     assert not timeline.processes.on_exited("w1", -signal.SIGKILL, 1)
@@ -216,7 +216,7 @@ async def test_kill_of_a_dead_process_keeps_it_down(tmp_path: Path) -> None:
 
 async def test_process_killed_by_one_step_is_restarted_by_another(tmp_path: Path) -> None:
     kernel = Kernel()
-    ends = (Fault(on="trace:a@w2", do="term", target="w1"), Fault(on="trace:b@w2", do="restart", target="w1"))
+    ends = (Fault(on="trace:a@w2", type="term", target="w1"), Fault(on="trace:b@w2", type="restart", target="w1"))
     timeline = timeline_of(kernel, tmp_path, *ends)
     timeline.on_trace_event("a", "w2")
     assert kernel.signals == [("w1", signal.SIGTERM)]
@@ -230,7 +230,7 @@ async def test_process_killed_by_one_step_is_restarted_by_another(tmp_path: Path
 async def test_times_count_from_the_start_and_zero_precedes_it(tmp_path: Path) -> None:
     kernel = Kernel()
     early, late = (
-        Fault(at_ms=at, do="pause", target=target, duration_ms=60_000) for at, target in ((0, "w1"), (1, "w2"))
+        Fault(at_ms=at, type="pause", target=target, duration_ms=60_000) for at, target in ((0, "w1"), (1, "w2"))
     )
     timeline = timeline_of(kernel, tmp_path, early, late)
     timeline.start_initial_steps()
@@ -249,8 +249,8 @@ async def test_times_count_from_the_start_and_zero_precedes_it(tmp_path: Path) -
 
 async def test_nothing_begins_after_the_end(tmp_path: Path) -> None:
     kernel = Kernel()
-    upon_event = Fault(on="trace:a@w2", after_ms=1, do="kill", target="w1")
-    timeline = timeline_of(kernel, tmp_path, Fault(at_ms=1, do="kill", target="w1"), upon_event)
+    upon_event = Fault(on="trace:a@w2", after_ms=1, type="kill", target="w1")
+    timeline = timeline_of(kernel, tmp_path, Fault(at_ms=1, type="kill", target="w1"), upon_event)
     timeline.start_timers()
     timeline.close()
     timeline.on_trace_event("a", "w2")
@@ -261,7 +261,7 @@ async def test_nothing_begins_after_the_end(tmp_path: Path) -> None:
 async def test_step_disabled_by_settings_is_skipped_without_renumbering(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(
-        kernel, tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", when="crash=on"), TWO_PAUSES[0]
+        kernel, tmp_path, Fault(on="trace:a@w2", type="kill", target="w1", when="crash=on"), TWO_PAUSES[0]
     )
     timeline.on_trace_event("a", "w2")
     assert kernel.signals == []
@@ -290,7 +290,11 @@ async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) 
 async def test_link_stays_partitioned_until_the_last_partition_ends(tmp_path: Path) -> None:
     injector = FakeInjector()
     timeline = timeline_of(
-        Kernel(), tmp_path, CUT, Fault(on="trace:lock.acquired@w2", do="cut", target="w1 > redis"), injector=injector
+        Kernel(),
+        tmp_path,
+        CUT,
+        Fault(on="trace:lock.acquired@w2", type="partition", target="w1 > redis"),
+        injector=injector,
     )
     timeline.on_trace_event("lock.acquired", "w2")
     timeline.on_rules_applied("x1", injector.applied_rules[-1][0])  # the last version counts for both
@@ -315,7 +319,7 @@ async def test_partition_of_an_unused_link_is_still_logged(
 def test_reset_is_instantaneous(tmp_path: Path) -> None:
     injector = FakeInjector()
     timeline = timeline_of(
-        Kernel(), tmp_path, Fault(on="trace:a@w2", do="reset", target="w1 > redis"), injector=injector
+        Kernel(), tmp_path, Fault(on="trace:a@w2", type="reset", target="w1 > redis"), injector=injector
     )
     timeline.on_trace_event("a", "w2")
     [(version, rules)] = injector.applied_rules
@@ -329,7 +333,7 @@ def test_roles_are_computed_when_the_step_begins(tmp_path: Path) -> None:
     kernel = Kernel()
     leader = ["kv1"]
     members: Any = lambda word: tuple(leader) if word == "kv.leader" else (word,)  # noqa: E731
-    faults = (Fault(on="trace:a@w2", do="pause", target="kv.leader", duration_ms=60_000),)
+    faults = (Fault(on="trace:a@w2", type="pause", target="kv.leader", duration_ms=60_000),)
     timeline = Timeline(
         faults, {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
     )
@@ -381,7 +385,7 @@ async def test_step_targeting_a_vacant_role_waits(tmp_path: Path) -> None:
         kernel.undoing.set()
         return found
 
-    kill = Fault(at_ms=1, do="kill", target="kv.leader")
+    kill = Fault(at_ms=1, type="kill", target="kv.leader")
     timeline = Timeline(
         (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
     )
@@ -399,7 +403,7 @@ async def test_step_targeting_a_role_that_stays_vacant_never_begins(tmp_path: Pa
         raise UsageError(f"{word}: there is no leader")
 
     kernel = Kernel()
-    kill = Fault(at_ms=1, do="kill", target="kv.leader")
+    kill = Fault(at_ms=1, type="kill", target="kv.leader")
     timeline = Timeline(
         (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), nobody)
     )
@@ -414,14 +418,14 @@ async def test_step_targeting_a_role_that_stays_vacant_never_begins(tmp_path: Pa
 async def test_steps_without_effect_are_described(tmp_path):
     refunds = {"order": ("o1", "o2")}
     faults = (
-        Fault(at_ms=0, do="pause", target="w1"),
-        Fault(at_ms=0, do="cut", target="w1 | redis"),
-        Fault(on="trace:typo@w2", do="kill", target="w2", nth=2),
-        Fault(at_ms=60_000, do="kill", target="w3"),
-        Fault(at_ms=0, do="cut", target="w1 | unused"),
-        Fault(on="failpoint:pay@w4", do="delay", target="w4", duration_ms=1, where=refunds),
-        Fault(at_ms=0, do="drop_response", target="redis > w1", where=refunds),
-        Fault(on="trace:late@w2", do="pause", target="w5"),
+        Fault(at_ms=0, type="pause", target="w1"),
+        Fault(at_ms=0, type="partition", target="w1 | redis"),
+        Fault(on="trace:typo@w2", type="kill", target="w2", nth=2),
+        Fault(at_ms=60_000, type="kill", target="w3"),
+        Fault(at_ms=0, type="partition", target="w1 | unused"),
+        Fault(on="failpoint:pay@w4", type="delay", target="w4", duration_ms=1, where=refunds),
+        Fault(at_ms=0, type="drop_response", target="redis > w1", where=refunds),
+        Fault(on="trace:late@w2", type="pause", target="w5"),
     )
     timeline = timeline_of(Kernel(), tmp_path, *faults, injector=FakeInjector())
     timeline.start_initial_steps()
@@ -443,6 +447,6 @@ async def test_steps_without_effect_are_described(tmp_path):
 
 
 def test_many_steps_without_effect_are_counted(tmp_path):
-    faults = (Fault(on="trace:restart@w1", do="kill", target=f"n{nth}", nth=nth) for nth in range(1, 51))
+    faults = (Fault(on="trace:restart@w1", type="kill", target=f"n{nth}", nth=nth) for nth in range(1, 51))
     *listed, summary = timeline_of(Kernel(), tmp_path, *faults).describe_ineffective_steps()
     assert (len(listed), summary) == (6, "other faults that had no effect: 44")

@@ -12,7 +12,6 @@ from scenarios.run.external_servers import (
     probe_external_servers,
     why_unusable,
 )
-from scenarios.spec.aliases import documented_value
 from scenarios.spec.backends import Backend
 from scenarios.spec.faults import Fault
 from scenarios.spec.model import IncidentSpec
@@ -31,16 +30,16 @@ def card_with(fault: Fault) -> IncidentSpec:
 @pytest.mark.parametrize(
     "fault",
     [
-        Fault(do="kill", target="kv.leader", at_ms=1),
-        Fault(do="pause", target="kv2", at_ms=1, duration_ms=1),
-        Fault(do="cut", target="kv1 w1 | kv2 kv3", at_ms=1),
-        Fault(do="slow", target="kv.leader > kv.followers", at_ms=1, delay_ms=1),
+        Fault(type="kill", target="kv.leader", at_ms=1),
+        Fault(type="pause", target="kv2", at_ms=1, duration_ms=1),
+        Fault(type="partition", target="kv1 w1 | kv2 kv3", at_ms=1),
+        Fault(type="latency", target="kv.leader > kv.followers", at_ms=1, delay_ms=1),
     ],
 )
 def test_fault_inside_external_servers_is_rejected(fault: Fault) -> None:
     with pytest.raises(UsageError) as caught:
         check_external_servers(card_with(fault), RAFT, URLS)
-    subject = f"fault[1] of stale-lock-holder ({documented_value(fault.do)})"
+    subject = f"fault[1] of stale-lock-holder ({fault.type})"
     said = f"--backend kv: {subject} requires servers that faultline starts itself"
     assert str(caught.value) == f"{said} (try --backend kv=etcd)"
     check_external_servers(card_with(fault), RAFT, {})
@@ -56,7 +55,7 @@ def test_manual_run_requires_servers_that_can_be_frozen(given: str) -> None:
 
 
 def test_message_loss_is_rejected_for_a_substitute_program() -> None:
-    lossy = card_with(Fault(do="loss", target="kv1 | kv2 kv3", at_ms=1, percent=3))
+    lossy = card_with(Fault(type="loss", target="kv1 | kv2 kv3", at_ms=1, percent=3))
     with pytest.raises(UsageError, match=r"\(loss\) requires the built-in Raft cluster$"):
         check_external_servers(lossy, RAFT, {"kv": ("etcd",)})
     with pytest.raises(UsageError, match=r"requires servers that faultline starts itself$"):
@@ -82,9 +81,9 @@ def test_features_of_the_built_in_raft_are_rejected_for_etcd() -> None:
 @pytest.mark.parametrize(
     "fault",
     [
-        Fault(do="cut", target="w1 w2 | kv", at_ms=1),
-        Fault(do="cut", target="w1 > kv2", at_ms=1),
-        Fault(do="kill", target="w2", at_ms=1),
+        Fault(type="partition", target="w1 w2 | kv", at_ms=1),
+        Fault(type="partition", target="w1 > kv2", at_ms=1),
+        Fault(type="kill", target="w2", at_ms=1),
     ],
 )
 def test_faults_on_links_and_own_processes_are_allowed(fault: Fault) -> None:

@@ -61,7 +61,7 @@ async def test_freeze_that_ends_without_an_answer_skips_the_fault(
     monkeypatch.setattr(freeze, "FREEZE_TIMEOUT_S", timeout_s)
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
     lab_clock.create_clock_page(str(tmp_path / "clock"))
-    timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", duration_ms=5))
+    timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", type="pause", target="w2", duration_ms=5))
     timeline.processes.on_started("w1", 1)
     processes, told = FakeProcesses(), []
 

@@ -3,10 +3,10 @@
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.verdict.incident_description import spec_to_json
+from scenarios.spec.json_names import spec_to_json
 from tests.scenarios.rewording import card_from, spec_of
 
-RIGHT = {"id": "pause", "text": "Process pause", "right": True}
+RIGHT = {"id": "pause", "text": "Process pause", "correct": True}
 WRONG = {"id": "retry", "text": "Client retry", "why_not": "there are two workers"}
 
 
@@ -27,7 +27,7 @@ def test_json_of_a_spec_keeps_right_and_wrong():
     [
         ({"diagnosis": []}, "drill"),
         ({"diagnosis": [WRONG]}, "drill.diagnosis[0].correct"),
-        ({"diagnosis": [RIGHT, WRONG | {"right": True}]}, "drill.diagnosis[0].right"),
+        ({"diagnosis": [RIGHT, WRONG | {"correct": True}]}, "drill.diagnosis[0].correct"),
         ({"diagnosis": [RIGHT, WRONG | {"id": "pause"}]}, "drill.diagnosis[1].id"),
         ({"diagnosis": [RIGHT, WRONG | {"id": "false_alarm"}]}, "drill.diagnosis[1].id"),
         ({"diagnosis": [RIGHT, WRONG | {"id": "b"}]}, "drill.diagnosis[1].id"),

@@ -24,29 +24,31 @@ def test_root_cause_is_the_only_required_key():
 
 
 def test_any_number_of_hints_and_digits_in_names_are_accepted():
-    drill = parse_drill('hints = ["one"]\nalert = [{ name = "Http5xx", is = "newest p99_ms trace:x", when = "> 1" }]')
+    drill = parse_drill(
+        'hints = ["one"]\nalert = [{ name = "Http5xx", expression = "newest p99_ms trace:x", when = "> 1" }]'
+    )
     assert (drill.hints, drill.alert_rules[0].name) == (("one",), "Http5xx")
 
 
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
-        ("par_detect_s = 0", "par_detect_s: expected a positive number"),
+        ("target_ack_s = 0", "target_ack_s: expected a positive number"),
         ("cited_evidence = false", "requires at least one [[drill.evidence]]"),
         ('evidence = [{ shows = "x" }]', "evidence[0]: expected exactly one of"),
-        ('evidence = [{ of = "trace/w9:x" }]', "evidence[0].of: "),
-        ('evidence = [{ of = "trace:x where y" }]', "expected a condition"),
+        ('evidence = [{ source = "trace/w9:x" }]', "evidence[0].source: "),
+        ('evidence = [{ source = "trace:x where y" }]', "expected a condition"),
         ('evidence = [{ gap = "w9" }]', "gap: unknown process 'w9' (choose from faulted, fraud, payd, w1"),
         ('evidence = [{ gap = "w1", first = 1 }]', "evidence[0].first: applies only"),
-        ('evidence = [{ of = "trace:x", last = -1 }]', "last: expected a positive number"),
-        ('evidence = [{ of = "trace:x", per = "order" }]', "per: applies only"),
+        ('evidence = [{ source = "trace:x", last = -1 }]', "last: expected a positive number"),
+        ('evidence = [{ source = "trace:x", per = "order" }]', "per: applies only"),
         ('detail = { question = " " }', "question: must not be empty"),
         ('detail = { question = "?", field = "order" }', "field: applies only"),
-        ('detail = { question = "?", of = "trace:x", answer = "link" }', "answer: cannot be combined"),
+        ('detail = { question = "?", source = "trace:x", answer = "link" }', "answer: cannot be combined"),
         ('detail = { question = "?", answer = "link", rule = "x" }', "rule: applies only"),
         ('detail = { question = "?", answer = "release" }', 'set baseline = "fixed"'),
         ('impact = { one = "a", many = "b", rule = "x", oracle_metric = "y" }', "choose one way to count"),
-        ('impact = { one = "a", many = "b", is = "total" }', "impact.is: invalid metric expression"),
+        ('impact = { one = "a", many = "b", expression = "total" }', "impact.expression: invalid metric expression"),
         ('action_item = [{ text = "x", settings = ["fencing=yes"] }]', "fencing=off, fencing=on"),
         ('service = { name = "s", component = [{ name = "a", processes = ["w9"] }] }', "unknown process 'w9'"),
         ('service = { name = "s", component = [{ name = "a", processes = [], calls = ["b"] }] }', "(choose from a)"),
@@ -72,4 +74,4 @@ def test_examples_in_the_manual_form_a_valid_drill():
     examples = re.findall(r"```toml\n(.*?)```", MANUAL.read_text(), re.DOTALL)
     template = tomllib.loads((MANUAL.parents[2] / "scenarios/template/incident.toml").read_text())
     drill = card_from(template | tomllib.loads("\n".join(examples))).drill
-    assert all((drill.alert_rules, drill.service, drill.impact, drill.evidence, drill.detail, drill.action_items))
+    assert all((drill.alert_rules, drill.service, drill.impact, drill.evidence_rules, drill.detail, drill.action_items))

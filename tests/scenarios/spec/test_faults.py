@@ -26,7 +26,7 @@ dst = "redis"
 """
 
 
-AT_LINE = 'target = "w1"\non = "failpoint:a@w1"\nms = 1\n'
+AT_LINE = 'target = "w1"\ntrigger = "failpoint:a@w1"\nduration_ms = 1\n'
 
 
 def read(text: str) -> None:
@@ -36,22 +36,23 @@ def read(text: str) -> None:
 @pytest.mark.parametrize(
     "fault",
     [
-        'do = "pause"\ntarget = "w1"\non = "failpoint:pay.before_charge@w1"\n'
-        'ms = "ttl_ms * 2.5"\nnth = 10\nhold = true',
-        'do = "pause"\ntarget = "redis"\nat_ms = 3000\nms = 500',
-        'do = "kill"\ntarget = "redlock3"\non = "trace:lock.acquired@w1"\nafter_ms = "ttl_ms"',
-        'do = "term"\ntarget = "w2"\nat_ms = 0\nms = 10',
-        'do = "restart"\ntarget = "w2"\nat_ms = 100',
-        'do = "delay"\ntarget = "payd"\non = "failpoint:payd.in_flight@payd"\nms = 900\nwhere = { order = ["o-1"] }',
-        'do = "cut"\ntarget = "w1 w2 | payd fraud"\nat_ms = 3000',
-        'do = "cut"\ntarget = "redis > w1"\nat_ms = 3000\nms = 500',
-        'do = "slow"\ntarget = "w1>redis"\nat_ms = 3000\ndelay_ms = 80\njitter_ms = 20',
-        'do = "loss"\ntarget = "w1>payd"\nat_ms = 3000\npercent = 20',
-        'do = "reset"\ntarget = "w1 | redis"\nat_ms = 3000',
-        'do = "drop_response"\ntarget = "w1>payd"\nat_ms = 0\nwhere = { order = ["o-1", "o-2"] }\n'
+        'type = "pause"\ntarget = "w1"\ntrigger = "failpoint:pay.before_charge@w1"\n'
+        'duration_ms = "ttl_ms * 2.5"\nnth = 10\nhold = true',
+        'type = "pause"\ntarget = "redis"\nat_ms = 3000\nduration_ms = 500',
+        'type = "kill"\ntarget = "redlock3"\ntrigger = "trace:lock.acquired@w1"\nafter_ms = "ttl_ms"',
+        'type = "term"\ntarget = "w2"\nat_ms = 0\nduration_ms = 10',
+        'type = "restart"\ntarget = "w2"\nat_ms = 100',
+        'type = "delay"\ntarget = "payd"\ntrigger = "failpoint:payd.in_flight@payd"\nduration_ms = 900\n'
+        'where = { order = ["o-1"] }',
+        'type = "partition"\ntarget = "w1 w2 | payd fraud"\nat_ms = 3000',
+        'type = "partition"\ntarget = "redis > w1"\nat_ms = 3000\nduration_ms = 500',
+        'type = "latency"\ntarget = "w1>redis"\nat_ms = 3000\ndelay_ms = 80\njitter_ms = 20',
+        'type = "loss"\ntarget = "w1>payd"\nat_ms = 3000\npercent = 20',
+        'type = "reset"\ntarget = "w1 | redis"\nat_ms = 3000',
+        'type = "drop_response"\ntarget = "w1>payd"\nat_ms = 0\nwhere = { order = ["o-1", "o-2"] }\n'
         'hits = 2\nmethod = "charge"',
-        'do = "hold_response"\ntarget = "w1>payd"\nat_ms = 0\nwhere = { order = ["o-1"] }\nms = 1500',
-        'do = "kill"\ntarget = "w2"\nat_ms = 100\nwhen = "watchdog=on"',
+        'type = "hold_response"\ntarget = "w1>payd"\nat_ms = 0\nwhere = { order = ["o-1"] }\nduration_ms = 1500',
+        'type = "kill"\ntarget = "w2"\nat_ms = 100\nwhen = "watchdog=on"',
     ],
 )
 def test_valid_faults_and_links_are_accepted(fault: str) -> None:
@@ -61,73 +62,88 @@ def test_valid_faults_and_links_are_accepted(fault: str) -> None:
 @pytest.mark.parametrize(
     ("fault", "said"),
     [
-        ('do = "kill"\ntarget = "w1"', ": set either the `trigger` key or the `at_ms` key, but not both"),
+        ('type = "kill"\ntarget = "w1"', ": set either the `trigger` key or the `at_ms` key, but not both"),
         (
-            'do = "kill"\ntarget = "w1"\nat_ms = 1\non = "trace:a@w1"',
+            'type = "kill"\ntarget = "w1"\nat_ms = 1\ntrigger = "trace:a@w1"',
             ": set either the `trigger` key or the `at_ms` key, but not both",
         ),
-        ('do = "kill"\ntarget = "w1"\nat_ms = "soon"', ".at_ms: expected a number"),
-        ('do = "kill"\ntarget = "w1"\nat_ms = -1', ".at_ms: expected a number"),
-        ('do = "kill"\ntarget = "w9"\nat_ms = 1', ".target: unknown process 'w9'"),
-        ('do = "kill"\ntarget = "w1.leader"\nat_ms = 1', ".target: unknown process 'w1.leader'"),
-        ('do = "pause"\ntarget = "w1"\nat_ms = 1', ".duration_ms: required for 'pause' faults; expected a number"),
-        ('do = "restart"\ntarget = "w1"\nat_ms = 1\nms = 5', ".ms: not supported by 'restart'"),
-        ('do = "delay"\ntarget = "w1"\nat_ms = 1\nms = 5', ".trigger: a 'delay' fault requires a failpoint"),
-        ('do = "kill"\ntarget = "w1"\nat_ms = 1\nhold = true', ".hold: requires a failpoint"),
+        ('type = "kill"\ntarget = "w1"\nat_ms = "soon"', ".at_ms: expected a number"),
+        ('type = "kill"\ntarget = "w1"\nat_ms = -1', ".at_ms: expected a number"),
+        ('type = "kill"\ntarget = "w9"\nat_ms = 1', ".target: unknown process 'w9'"),
+        ('type = "kill"\ntarget = "w1.leader"\nat_ms = 1', ".target: unknown process 'w1.leader'"),
+        ('type = "pause"\ntarget = "w1"\nat_ms = 1', ".duration_ms: required for 'pause' faults; expected a number"),
+        ('type = "restart"\ntarget = "w1"\nat_ms = 1\nduration_ms = 5', ".duration_ms: not supported by 'restart'"),
+        ('type = "delay"\ntarget = "w1"\nat_ms = 1\nduration_ms = 5', ".trigger: a 'delay' fault requires a failpoint"),
+        ('type = "kill"\ntarget = "w1"\nat_ms = 1\nhold = true', ".hold: requires a failpoint"),
         (
-            'do = "kill"\ntarget = "w1"\non = "failpoint:a@w1"\nnth = 2\nhold = 2',
+            'type = "kill"\ntarget = "w1"\ntrigger = "failpoint:a@w1"\nnth = 2\nhold = 2',
             ".hold: expected `true`, or a number less than `nth` (2)",
         ),
         (
-            'do = "kill"\ntarget = "w1"\non = "failpoint:a@w1"\nafter_ms = 5',
+            'type = "kill"\ntarget = "w1"\ntrigger = "failpoint:a@w1"\nafter_ms = 5',
             ".after_ms: cannot be used with a failpoint",
         ),
-        ('do = "kill"\ntarget = "w1"\non = "trace:a@w1"\nwhere = { a = ["b"] }', ".where: requires a failpoint"),
-        ('do = "cut"\ntarget = "w1 | redis"\non = "failpoint:a@w1"', ".on: a failpoint cannot trigger 'partition'"),
+        ('type = "kill"\ntarget = "w1"\ntrigger = "trace:a@w1"\nwhere = { a = ["b"] }', ".where: requires a failpoint"),
         (
-            'do = "cut"\ntarget = "w1 redis"\nat_ms = 1',
+            'type = "partition"\ntarget = "w1 | redis"\ntrigger = "failpoint:a@w1"',
+            ".trigger: a failpoint cannot trigger 'partition'",
+        ),
+        (
+            'type = "partition"\ntarget = "w1 redis"\nat_ms = 1',
             ".target: expected links in the form 'A B | C D' or 'A > B', not 'w1 redis'",
         ),
-        ('do = "cut"\ntarget = "w1 > redis > w2"\nat_ms = 1', ".target: expected links"),
-        ('do = "cut"\ntarget = "w1 | w1"\nat_ms = 1', ".target: expected links"),
-        ('do = "cut"\ntarget = "w1 | radis"\nat_ms = 1', ".target: unknown process 'radis' (did you mean 'redis'?)"),
-        ('do = "cut"\ntarget = "w1 | w2"\nat_ms = 1', ".target: faults cannot be injected on any link in 'w1 | w2'"),
-        ('do = "cut"\ntarget = "w1 | redis"\nat_ms = 1\ndelay_ms = 5', ".delay_ms: not supported by 'partition'"),
-        ('do = "slow"\ntarget = "w1 | redis"\nat_ms = 1', ".delay_ms: required for 'latency'"),
-        ('do = "loss"\ntarget = "w1 | payd"\nat_ms = 1', ".percent: required for 'loss'"),
-        ('do = "loss"\ntarget = "w1 | payd"\nat_ms = 1\npercent = 101', ".percent: expected 0 to 100"),
-        ('do = "loss"\ntarget = "w1 | redis"\nat_ms = 1\npercent = 1', ".target: loss is not supported"),
+        ('type = "partition"\ntarget = "w1 > redis > w2"\nat_ms = 1', ".target: expected links"),
+        ('type = "partition"\ntarget = "w1 | w1"\nat_ms = 1', ".target: expected links"),
         (
-            'do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0',
+            'type = "partition"\ntarget = "w1 | radis"\nat_ms = 1',
+            ".target: unknown process 'radis' (did you mean 'redis'?)",
+        ),
+        (
+            'type = "partition"\ntarget = "w1 | w2"\nat_ms = 1',
+            ".target: faults cannot be injected on any link in 'w1 | w2'",
+        ),
+        (
+            'type = "partition"\ntarget = "w1 | redis"\nat_ms = 1\ndelay_ms = 5',
+            ".delay_ms: not supported by 'partition'",
+        ),
+        ('type = "latency"\ntarget = "w1 | redis"\nat_ms = 1', ".delay_ms: required for 'latency'"),
+        ('type = "loss"\ntarget = "w1 | payd"\nat_ms = 1', ".percent: required for 'loss'"),
+        ('type = "loss"\ntarget = "w1 | payd"\nat_ms = 1\npercent = 101', ".percent: expected 0 to 100"),
+        ('type = "loss"\ntarget = "w1 | redis"\nat_ms = 1\npercent = 1', ".target: loss is not supported"),
+        (
+            'type = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0',
             ".where: required for 'drop_response' faults; expected { FIELD = [VALUES] }",
         ),
         (
-            'do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = [] }',
+            'type = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = [] }',
             ".where: must list exactly one field, with at least one value",
         ),
         (
-            'do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }\nhits = 0',
+            'type = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }\nhits = 0',
             ".hits: expected 1 or more",
         ),
         (
-            'do = "drop_response"\ntarget = "w1 | payd"\nat_ms = 0\nwhere = { a = ["b"] }',
+            'type = "drop_response"\ntarget = "w1 | payd"\nat_ms = 0\nwhere = { a = ["b"] }',
             ".target: invalid target",
         ),
         (
-            'do = "drop_response"\ntarget = "w1 > redis"\nat_ms = 0\nwhere = { a = ["b"] }',
+            'type = "drop_response"\ntarget = "w1 > redis"\nat_ms = 0\nwhere = { a = ["b"] }',
             ".target: invalid target",
         ),
         (
-            'do = "hold_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }',
+            'type = "hold_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }',
             ".duration_ms: required for 'hold_response'",
         ),
         (
-            'do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "watchdog=yes"',
+            'type = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "watchdog=yes"',
             ".when: unknown setting or value in 'watchdog=yes'",
         ),
-        ('do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "fencing=on"', ".when: 'fencing' differs between the variants"),
-        (f'{AT_LINE}do = "pause"\nwhere = {{ a = ["b", "c"] }}', ".where: expected one value and `hits = 1`"),
-        (f'{AT_LINE}do = "delay"\nwhere = {{ a = ["b"] }}\nnth = 2', ".nth: must be 1 when `where` is set"),
+        (
+            'type = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "fencing=on"',
+            ".when: 'fencing' differs between the variants",
+        ),
+        (f'{AT_LINE}type = "pause"\nwhere = {{ a = ["b", "c"] }}', ".where: expected one value and `hits = 1`"),
+        (f'{AT_LINE}type = "delay"\nwhere = {{ a = ["b"] }}\nnth = 2', ".nth: must be 1 when `where` is set"),
     ],
 )
 def test_invalid_fault_error_names_the_key_and_expected_value(fault: str, said: str) -> None:

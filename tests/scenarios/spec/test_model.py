@@ -1,6 +1,5 @@
 """Loading `incident.toml`: each error is one line that names the file, the key and the expected value."""
 
-import importlib
 import re
 from pathlib import Path
 
@@ -12,7 +11,7 @@ from scenarios.catalog import load_incident
 from scenarios.spec.backends import needed_backends
 from scenarios.spec.parser import parse_spec
 from scenarios.spec.parts import duration_ms
-from scenarios.spec.processes import ProcessSpec, resolve_arguments
+from scenarios.spec.processes import resolve_arguments
 from scenarios.spec.settings import resolve_settings, spec_for_settings, with_live_setting, without_faults
 from scenarios.verdict.matrix import name_of_run, skip_reason_by_run
 
@@ -314,7 +313,7 @@ name = "payd"
 def test_replicated_process_and_rolling_fault_are_expanded() -> None:
     card = parse_spec(TEXT.replace('[[process]]\nname = "payd"', MANY.strip()), "f")
     many = [proc for proc in card.processes if proc.name in ("n1", "n2", "n3")]
-    assert [(proc.app, proc.args, proc.count) for proc in many] == [("kit.payd", {"check_ms": 300}, 0)] * 3
+    assert [(proc.module, proc.args, proc.count) for proc in many] == [("kit.payd", {"check_ms": 300}, 0)] * 3
     killed = [(fault.target, fault.nth, fault.on) for fault in card.faults if fault.do == "kill"]
     assert killed == [(f"n{nth}", nth, "trace:worker.holds_all@w1") for nth in (1, 2, 3)]
 
@@ -365,15 +364,3 @@ def test_link_requires_both_ends_and_its_condition() -> None:
         match=r"link\[1\]\.when: unknown setting or value in 'lock=rafts' \(did you mean 'lock=raft'",
     ):
         parse_spec(text.replace('when = "lock=raft"\n\n[[link]]', 'when = "lock=rafts"\n\n[[link]]'), "f")
-
-
-FIRST_KIT = """
-agent bank coordinator crawler flight fraud hotel inventory keydump kvwriter mailer orders payd payer payworker
-promoter relay requester reserver sagad scheduler seenset shop shopper site stockkeeper undoer urlfilter
-"""
-
-
-@pytest.mark.parametrize("name", FIRST_KIT.split())
-def test_spec_of_the_first_release_resolves_its_modules(name: str) -> None:
-    """Those specs name modules in the kit, most of which have moved to their incident's package."""
-    assert callable(importlib.import_module(f"scenarios.{ProcessSpec('p', f'kit.{name}').module}").main)

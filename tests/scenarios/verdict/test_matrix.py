@@ -117,7 +117,9 @@ def test_matrix_must_name_two_settings_and_valid_values(rows: str, columns: str,
 
 def test_table_shows_verdicts_in_cells_and_metrics_below() -> None:
     card = with_matrix(
-        "lock", "fencing", 'says = "Who."\nfigures = ["late", "none"]\nstarred = { raft = ["on"] }\nstar = "no harm"'
+        "lock",
+        "fencing",
+        'caption = "Who."\nmetrics = ["late", "none"]\nstarred = { raft = ["on"] }\nfootnote = "no harm"',
     )
     rows = [row("broken", "FAIL", 9, late=0), row("fencing=on", "PASS", late=9), row("lock=raft", "FAIL", 10)]
     rows += [row("lock=raft fencing=on", "PASS", late=12), row("canonical", "PASS")]

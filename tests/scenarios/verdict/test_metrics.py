@@ -82,7 +82,7 @@ def test_metric_value_after_ten_seconds(measure: str, records: list[SourceRecord
 
 
 def test_metric_can_be_relative_to_the_baseline() -> None:
-    watch = AlertEvaluator(alert("count ledger:charged", "< -5", compare_to="quiet"), 0, baseline=4)
+    watch = AlertEvaluator(alert("count ledger:charged", "< -5", compare_to="baseline"), 0, baseline=4)
     for record in CHARGED:
         watch.add(record)
     assert watch.tested_value(10 * NS_PER_S) == -25

@@ -6,10 +6,10 @@ from cluster.core.errors import UsageError
 from tui.cli.incident.options import JSON_OPTION, SLUG_ARGUMENT, SLUG_HELP, print_result
 from tui.cli.wrapping import wrap_report
 lazy from scenarios.catalog import find_entry
+lazy from scenarios.spec.json_names import spec_to_json
 lazy from scenarios.verdict.incident_description import (
     format_spec,
     format_unimplemented_incident,
-    spec_to_json,
     unimplemented_incident_to_json,
 )
 

@@ -24,7 +24,7 @@ DOING_LESS = [card for card in load_specs() if card.faults and any(proc.baseline
 @pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) for card in (*COMPARING, *DOING_LESS)])
 def test_only_an_affected_batch_pages(card: IncidentSpec, real_runs: RealRuns) -> None:
     seeds = [batch.seed for batch in plan_drill(card, 1, 2).batches]
-    before = "canonical" if card.drill.baseline_variant == "cured" else "broken"
+    before = "canonical" if card.drill.baseline_variant == "fixed" else "broken"
 
     def records(batch: int, variant: str, without: tuple[str, ...] = ()) -> Records:
         return Records(Path(real_runs.outcome(card.slug, variant, without=without, seed=seeds[batch]).run_dir))

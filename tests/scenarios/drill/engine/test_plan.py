@@ -64,7 +64,7 @@ def test_releases_before_the_page_change_harmless_settings(slug: str, level: int
             == len(found.decoys)
             == LEVELS[level].max_decoys
         )
-        first = quiet + 1 if card.drill.baseline_variant == "cured" else 2
+        first = quiet + 1 if card.drill.baseline_variant == "fixed" else 2
         assert all(first <= decoy.batch <= quiet + 1 for decoy in found.decoys)
         assert plan_incident_drill(card, CARDS, seed, level).choice_texts == found.choice_texts
 

@@ -169,12 +169,12 @@ def test_failed_or_damaged_run_has_no_ground_truth(tmp_path):
 
 def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
     faults = (
-        Fault(do="cut", target="w1 w2 | payd"),
-        Fault(do="pause", target="w1", duration_ms="ttl_ms * 2.5"),
-        Fault(do="kill", target="kv.leader", duration_ms=700),
-        Fault(do="kill", target="kv.leader", duration_ms=700),
-        Fault(do="drop_response", target="w2 > fraud"),
-        Fault(do="drop_response", target="w1 > fraud"),
+        Fault(type="partition", target="w1 w2 | payd"),
+        Fault(type="pause", target="w1", duration_ms="ttl_ms * 2.5"),
+        Fault(type="kill", target="kv.leader", duration_ms=700),
+        Fault(type="kill", target="kv.leader", duration_ms=700),
+        Fault(type="drop_response", target="w2 > fraud"),
+        Fault(type="drop_response", target="w1 > fraud"),
     )
     log = [
         fault_line(0, "landed", 0.5),  # before the batch's first phase
@@ -202,7 +202,7 @@ def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
 
 
 def test_fault_that_ends_early_is_described_with_its_real_duration(tmp_path):
-    spec = replace(SPEC, faults=(Fault(do="pause", target="w1", duration_ms=8_000),), drill=DrillSpec())
+    spec = replace(SPEC, faults=(Fault(type="pause", target="w1", duration_ms=8_000),), drill=DrillSpec())
     log = [fault_line(0, "landed", 4, who=["w1"]), fault_line(0, "ended", 10.9)]
     truth = find_ground_truth(spec, write_run(tmp_path, faults=log))
     assert truth.faults == (InjectedFault(3.0, "w1 paused for 6.9 s"),)
