@@ -15,7 +15,7 @@ from cluster.debugger.answers.claims import Tagged
 from cluster.telemetry.event_types.exported_names import exported_name
 from cluster.telemetry.events import Event
 from cluster.telemetry.tracing import turn_reports
-from scenarios.drill.report.saved_drill import SavedDrill
+from scenarios.drill.report.saved_drill import SavedDrill, from_document
 from tests.released.json_keys import key_paths
 from tests.released.samples import FIRST, SECOND, copied
 from tui.cli import run
@@ -89,7 +89,7 @@ def test_output_for_released_recordings_keeps_its_keys(command, tmp_path, capsys
 
 def test_drill_report_keeps_its_keys():
     released = (SECOND / "drill-1-stdout.json").read_bytes()
-    report = build_drill_json(msgspec.json.decode(released, type=SavedDrill))
+    report = build_drill_json(from_document(msgspec.json.decode(released), SavedDrill, "sample"))
     assert key_paths(json.loads(released)) - key_paths(json.loads(msgspec.json.encode(report))) == set()
 
 

@@ -23,7 +23,7 @@ from scenarios.drill.engine.resumable import (
     list_resumable,
 )
 from scenarios.drill.engine.session import DrillSession
-from scenarios.drill.report.saved_drill import choose_format, write
+from scenarios.drill.report.saved_drill import FORMAT, write
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.spec.model import IncidentSpec
 
@@ -77,7 +77,7 @@ def checkpointing(
     def build_checkpoint(stop_reason: str = "") -> Checkpoint:
         log = session.log()
         return Checkpoint(
-            choose_format(log),
+            FORMAT,
             time.time(),
             blind,
             log,

@@ -5,6 +5,7 @@ is rejected with a one-line error, never partly read.
 """
 
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
@@ -17,15 +18,15 @@ from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.plan import LEVELS
 from scenarios.drill.engine.questions import parse_answer
 from scenarios.drill.engine.team import Team
+from scenarios.drill.report.migrations import migrate
 from scenarios.drill.scoring.score import MAX_POINTS, PART_NAMES, Score
 from scenarios.drill.scoring.scorer import CURRENT_RULES_VERSION
 from scenarios.drill.trainee.actions import Verb
 from scenarios.record_writer import write_atomically
+from scenarios.spec.json_names import from_json_names, spec_to_json
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 11  # the latest version of the file format
-_FORMAT_WITHOUT_SERVERS = 5
-_FORMAT_WITHOUT_APPLICATION = 10
+FORMAT = 11  # the only version that is written; see `migrations` for the earlier ones
 # The values of `SavedDrill.stop_reason` for a drill that was ended on purpose, with and without showing the answer.
 ENDED_EARLY = "ended on request"
 QUIT = "quit on request"
@@ -40,7 +41,8 @@ class SavedDrill(msgspec.Struct, frozen=True):
         blind: Whether the incident's name was hidden from the trainee until the debrief.
         ended: False if the drill was interrupted or ended early; `log` then holds only the completed batches.
         trainee: The trainee's name; empty if none was given.
-        spec: The incident spec at the time of the drill, so that reports need not load the incident. None in format 1.
+        spec: The incident spec at the time of the drill, so that reports need not load the incident. None if it was
+            saved in format 1.
         effects: How each setting change affected the incident, if that had been measured at the time of the drill.
         stop_reason: `ENDED_EARLY`, `QUIT`, or the error that interrupted the drill, such as a full disk; else empty.
     """
@@ -112,13 +114,31 @@ class _FormatHeader(msgspec.Struct, frozen=True):
     format: int
 
 
-def choose_format(log: DrillLog) -> int:
-    """Return the version in which to save a drill. It is the lowest that holds it, for earlier releases."""
-    if log.servers is None:
-        return _FORMAT_WITHOUT_SERVERS
-    if log.servers.application is None and not log.servers.params:
-        return _FORMAT_WITHOUT_APPLICATION
-    return FORMAT
+def to_document(drill: SavedDrill) -> dict[str, Any]:
+    """Return the fields of a drill for a JSON encoder. Never encode the struct itself: its spec has other names."""
+    document = {field.encode_name: getattr(drill, field.name) for field in msgspec.structs.fields(drill)}
+    if drill.spec is not None:
+        document["spec"] = spec_to_json(drill.spec)
+    return document
+
+
+def from_document[T: SavedDrill](document: dict[str, Any], kind: type[T], location: str) -> T:
+    """Convert decoded JSON of any version to a drill of the current one.
+
+    Raise `UsageError`, starting with `location`, if it is invalid or from a newer version of faultline.
+    """
+    try:
+        version = msgspec.convert(document, _FormatHeader).format
+        if version > FORMAT:
+            raise NewerFormat(location, "drill", version, FORMAT)
+        current = {**migrate(document, version), "format": FORMAT}
+        current["spec"] = from_json_names(current.get("spec"))
+        drill = msgspec.convert(current, kind, str_keys=True)
+    except msgspec.ValidationError as error:
+        raise UsageError(f"{location}: not a saved drill: {error}") from None
+    if problem := _validate(drill):
+        raise UsageError(f"{location}: not a saved drill: {problem}")
+    return drill
 
 
 def write(path: Path, drill: SavedDrill) -> None:
@@ -127,25 +147,20 @@ def write(path: Path, drill: SavedDrill) -> None:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
         raise EnvironmentFailed(f"cannot create {path.parent}: {error.strerror}") from error
-    write_atomically(path, msgspec.json.format(msgspec.json.encode(drill), indent=1) + b"\n")
+    write_atomically(path, msgspec.json.format(msgspec.json.encode(to_document(drill)), indent=1) + b"\n")
 
 
 def read(path: Path) -> SavedDrill:
     """Read a saved drill. Raise `UsageError` if the file is invalid or from a newer version of faultline."""
     text = read_text(str(path), DRILL_BYTES_MAX)
     try:
-        version = decode_json(text, _FormatHeader).format
-        if version > FORMAT:
-            raise NewerFormat(str(path), "drill", version, FORMAT)
-        drill = decode_json(text, SavedDrill)
+        document = decode_json(text, dict[str, Any])
     except DocumentError as error:
         raise UsageError(f"{error.location(str(path))}: not a saved drill: {error.reason}") from None
-    if problem := validate(drill):
-        raise UsageError(f"{path}: not a saved drill: {problem}")
-    return drill
+    return from_document(document, SavedDrill, str(path))
 
 
-def validate(drill: SavedDrill) -> str:
+def _validate(drill: SavedDrill) -> str:
     """Describe the first field that has the right type but an impossible value. Return "" if there is none."""
     if not 0 <= drill.at_s <= _UNIX_TIME_MAX_S:
         return f"at_s is {drill.at_s:g}: expected a Unix timestamp in seconds"

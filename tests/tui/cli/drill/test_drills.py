@@ -14,7 +14,7 @@ from scenarios.catalog import load_incident
 from scenarios.drill.engine.log import Remark
 from scenarios.drill.engine.resumable import CHECKPOINT_NAME, DAY_S, Checkpoint, ResumeState
 from scenarios.drill.report.history import save
-from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, write
+from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, from_document, write
 from scenarios.drill.scoring.scorer import score_drill
 from tests.scenarios.drill.report.test_history import drill
 from tests.scenarios.drill.scoring.test_scoring import log
@@ -190,4 +190,4 @@ def test_report_shows_each_change_with_its_isolated_effect() -> None:
         }
     ]
     assert document["cure"] == ("fencing=on",)
-    assert msgspec.json.decode(msgspec.json.encode(document), type=SavedDrill) == one
+    assert from_document(msgspec.json.decode(msgspec.json.encode(document)), SavedDrill, "report") == one
