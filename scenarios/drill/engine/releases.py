@@ -20,7 +20,6 @@ from scenarios.spec.drill import Cause
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.settings import resolve_settings
 
-_STORED_FIXED_VARIANT = "cured"  # the name of the fixed variant in `DrillSpec.baseline_variant`
 _DECOY_AT_ONSET_PROBABILITY = 0.75  # how often a cause's decoy starts in the same batch as the incident
 # How often a drill lists a release of a setting that is part of one of the service's causes. The values of such a
 # release tell the trainee something about the cause, so it must often be missing.
@@ -55,7 +54,7 @@ def planned_settings(spec: IncidentSpec, decoys: Iterable[Decoy], batch: int, *,
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
     """Return whether the service runs the fixed variant before the incident, so that a trigger starts the incident."""
-    return spec.drill.baseline_variant == _STORED_FIXED_VARIANT
+    return spec.drill.baseline_variant == "fixed"
 
 
 def list_trigger_settings(spec: IncidentSpec, helpful: Sequence[SettingChange]) -> list[str]:

@@ -8,7 +8,7 @@ import os
 import re
 import time
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 import msgspec
 
@@ -17,7 +17,7 @@ from cluster.runtime.platform.processes import is_running
 from cluster.text.input_files import read_json
 from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.drill.engine.log import DrillLog
-from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, validate
+from scenarios.drill.report.saved_drill import SavedDrill, from_document
 
 # The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
 CHECKPOINT_NAME = "{stamp}-open-{pid}.json"
@@ -121,10 +121,9 @@ def _read_resumable(path: Path) -> Checkpoint | None:
 
 def _read_checkpoint(path: Path) -> Checkpoint | None:
     try:
-        drill = read_json(path, Checkpoint, DRILL_BYTES_MAX)
+        return from_document(read_json(path, dict[str, Any], DRILL_BYTES_MAX), Checkpoint, str(path))
     except OSError, UsageError:
         return None
-    return drill if drill.format <= FORMAT and not validate(drill) else None
 
 
 def _is_in_progress(path: Path) -> bool:

@@ -153,7 +153,8 @@ class ServerOutcome(msgspec.Struct, frozen=True, kw_only=True):
         leftovers: The charged ones come first. None if the drill stopped early, and before format 9.
         sent_by_second, failed_by_second: The number of requests that began in each second, and of those that failed or
             were slow. Empty before format 9.
-        reverted: The incident's changes that were undone. This and the following are empty before format 10.
+        reverted: The incident's changes that were undone. This and the following are empty before format 10,
+            except for a caveat that `report.migrations` adds.
         comparison_caveats: What the comparison behind `leftovers` could not establish, such as a listing that failed.
         alert_peak: The finding of the alert's probe that has the highest figure, if its findings have figures.
         own_causes: If the causes file extends a shipped drill, the causes that it defines itself.

@@ -12,7 +12,7 @@ from scenarios.drill.effects import load_effects
 from scenarios.drill.engine.log import DrillLog
 from scenarios.drill.engine.resumable import describe_write_error, is_active_checkpoint
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.report.saved_drill import ENDED_EARLY, SavedDrill, choose_format, read, write
+from scenarios.drill.report.saved_drill import ENDED_EARLY, FORMAT, SavedDrill, read, write
 from scenarios.drill.scoring.scorer import score_drill
 from scenarios.spec.model import IncidentSpec
 
@@ -49,7 +49,7 @@ def score_and_save(
     """
     effects = None if spec.slug == LAB or log.plan.cause else load_effects(None, spec.slug)
     score = score_drill(log)
-    drill = SavedDrill(choose_format(log), time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
+    drill = SavedDrill(FORMAT, time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
     drill = replace(drill, ended=not stop_reason, stop_reason=stop_reason)
     if folder is not None:
         save(folder, drill)

@@ -19,8 +19,6 @@ if TYPE_CHECKING:
 
 Coverage = Literal["full", "partial", "none"]
 
-_FORMAT_WITH_LEFTOVERS = 9
-_FORMAT_WITH_LISTINGS = 10
 _DOUBT = "may include the incident's own"  # the only caveat with which no change can be missing
 
 
@@ -102,12 +100,7 @@ def find_lasting_changes(drill: SavedDrill) -> LastingChanges | None:
     compared: Coverage = "full"
     if outcome.leftovers is None:
         compared = "none"
-        is_old = drill.format < _FORMAT_WITH_LEFTOVERS
-        reason = "an earlier release saved this result" if is_old else "the drill stopped early"
-        caveats += (f"the servers were not compared, because {reason}",)
-    elif drill.format < _FORMAT_WITH_LISTINGS:
-        compared = "partial"
-        caveats += ("only settings were compared, because an earlier release saved this result",)
+        caveats = caveats or ("the servers were not compared, because the drill stopped early",)
     elif not outcome.has_listings:
         compared = "none"
         caveats += ("the servers were not compared, because the causes file has no listing",)

@@ -9,10 +9,11 @@ import hashlib
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
-from cluster.core.errors import UNDECODABLE, NewerFormat, UsageError
+from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.input_files import input_name, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
@@ -20,7 +21,7 @@ from scenarios.catalog import find_entry
 from scenarios.drill.engine.resumable import is_active_checkpoint
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.lab.spec import build_spec
-from scenarios.drill.report.saved_drill import FORMAT, SavedDrill, validate
+from scenarios.drill.report.saved_drill import SavedDrill, from_document
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec, ScenarioInfo
 
@@ -51,13 +52,11 @@ class _DocumentHeader(msgspec.Struct, frozen=True):
     """The top-level fields of a result file, which holds either one drill or a list of drills.
 
     Attributes:
-        format: The format version of a single drill.
         drills: The drills of a list; None for a single drill.
         names: The person who ran each drill of the list.
     """
 
-    format: int = 0
-    drills: list[msgspec.Raw] | None = None
+    drills: list[dict[str, Any]] | None = None
     names: list[str] = []
 
 
@@ -118,15 +117,12 @@ def _read_file(path: str, default_person: str) -> Iterator[Result]:
     text = read_text(path, DRILL_BYTES_MAX)
     envelope = _decode_document(text, _DocumentHeader, name)
     if envelope.drills is None:
-        _check_version(envelope.format, name)
-        drill = _require_valid(_decode_document(text, SavedDrill, name), name)
+        drill = from_document(_decode_document(text, dict[str, Any], name), SavedDrill, name)
         yield Result(drill.responder_label or default_person, drill)
         return
     names = dict(enumerate(envelope.names))
     for index, item in enumerate(envelope.drills):
-        location = f"{name}: drills[{index}]"
-        _check_version(_decode_item(item, _DocumentHeader, location).format, location)
-        drill = _require_valid(_decode_item(item, SavedDrill, location), location)
+        drill = from_document(item, SavedDrill, f"{name}: drills[{index}]")
         yield Result(drill.responder_label or names.get(index) or default_person, drill)
 
 
@@ -135,22 +131,3 @@ def _decode_document[T](text: str, kind: type[T], name: str) -> T:
         return decode_json(text, kind)
     except DocumentError as error:
         raise UsageError(f"{error.location(name)}: not a saved drill: {error.reason}") from None
-
-
-def _decode_item[T](item: msgspec.Raw, kind: type[T], location: str) -> T:
-    """Decode one element of a document whose limits `decode_json` has already checked."""
-    try:
-        return msgspec.json.decode(item, type=kind)
-    except UNDECODABLE as error:
-        raise UsageError(f"{location}: not a saved drill: {error}") from None
-
-
-def _check_version(version: int, location: str) -> None:
-    if version > FORMAT:
-        raise NewerFormat(location, "drill", version, FORMAT)
-
-
-def _require_valid(drill: SavedDrill, location: str) -> SavedDrill:
-    if problem := validate(drill):
-        raise UsageError(f"{location}: not a saved drill: {problem}")
-    return drill

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Any
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from cluster.text.plaintext import mask_controls
 from cluster.text.wrapping import wrap_words
@@ -42,7 +42,7 @@ from scenarios.drill.report.lasting_changes import find_lasting_changes
 from scenarios.drill.report.participants import format_actor, list_participants
 from scenarios.drill.report.results import find_spec, spec_for_reports
 from scenarios.drill.report.review_model import Review
-from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill
+from scenarios.drill.report.saved_drill import ENDED_EARLY, QUIT, SavedDrill, to_document
 from scenarios.drill.scoring.impact_units import ImpactMeter
 from scenarios.drill.scoring.score import Assessment
 from scenarios.spec.model import IncidentSpec
@@ -191,7 +191,7 @@ def _list_change_fields(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple
 
 def build_result_json(drill: SavedDrill) -> dict[str, Any]:
     """Build the JSON of a saved drill, with the lasting changes of a server drill."""
-    result = asdict(drill)
+    result = to_document(drill)
     if (changes := find_lasting_changes(drill)) is not None:
         result["lasting_changes"] = changes
     return result

@@ -4,12 +4,13 @@ import csv
 import json
 import re
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
 from scenarios.drill.engine.server_outcome import Damage, Inspection, Leftover
 from scenarios.drill.report.history import save
-from scenarios.drill.report.saved_drill import read
+from scenarios.drill.report.saved_drill import SavedDrill, from_document, read, to_document
 from scenarios.drill.scoring.scorer import score_drill
 from tests.released.samples import TENTH
 from tests.tui.builders import ui_state
@@ -29,7 +30,8 @@ def build(name, texts, *, order=0, version=10, **fields):
     leftovers = None if texts is None else tuple(Leftover("server", text) for text in texts)
     log = replace(SAMPLE.log, servers=replace(SAMPLE.log.servers, leftovers=leftovers, reverted=(), **fields))
     score = score_drill(log)
-    return replace(SAMPLE, format=version, trainee=name, at_s=SAMPLE.at_s + order, log=log, score=score)
+    drill = replace(SAMPLE, format=version, trainee=name, at_s=SAMPLE.at_s + order, log=log, score=score)
+    return from_document(json.loads(msgspec.json.encode(to_document(drill))), SavedDrill, name)
 
 
 def words(text):
