@@ -81,7 +81,7 @@ def checkpointing(
             time.time(),
             blind,
             log,
-            score_drill(log, spec.drill),
+            score_drill(log),
             ended=False,
             trainee=trainee,
             result_file=result_file,

@@ -56,7 +56,7 @@ MAX_POINTS = {
 }
 
 
-def score_drill(log: DrillLog, _unused: object = None) -> Score:
+def score_drill(log: DrillLog) -> Score:
     """Score a drill under the current rules."""
     times = measure_response_times(log)
     pins = assess_pins(log)

@@ -10,7 +10,6 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load_incident
 from scenarios.drill.engine.log import Remark
 from scenarios.drill.engine.resumable import CHECKPOINT_NAME, DAY_S, Checkpoint, ResumeState
 from scenarios.drill.report.history import save
@@ -106,7 +105,7 @@ def test_comparison_groups_drills_by_seed(tmp_path: Path, capsys: pytest.Capture
     assert run(["drills", *(str(tmp_path / f"{name}.json") for name in ("ann", "cyd", "ben"))]) == GOOD
     first, second, *_ = capsys.readouterr().out.split("\n\n")
     assert [line.split()[0] for line in first.splitlines()[2:]] == ["ann", "ben"]
-    assert second.startswith("stale-config-read, seed 7, level 2, scoring rules 1\n")
+    assert second.startswith("stale-config-read, seed 7, level 2, scoring rules 3\n")
 
 
 def test_interrupted_drill_is_listed_and_running_drill_is_not(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -161,7 +160,7 @@ def test_invalid_arguments_are_a_one_line_error(
 
 def test_unfinished_drill_has_one_score_at_the_end_of_its_report_and_in_the_menu(monkeypatch, tmp_path) -> None:
     played = log("..✖✖✖✖")
-    score = score_drill(played, load_incident("stale-lock-holder").spec.drill)
+    score = score_drill(played)
     drill = SavedDrill(FORMAT, 0.0, False, played, score, ended=False)
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
     monkeypatch.setattr(entries, "read_drill", lambda path: drill)
@@ -171,11 +170,11 @@ def test_unfinished_drill_has_one_score_at_the_end_of_its_report_and_in_the_menu
 
 def test_report_shows_each_change_with_its_isolated_effect() -> None:
     """One effect comes from the surrounding batches, the other from `matrix --save`."""
-    card = load_incident("stale-lock-holder").spec
     played = log("..✖✖✖✖", (24, "set", "ttl_ms=2000"))
-    one = SavedDrill(FORMAT, 0.0, True, played, score_drill(played, card.drill))
+    one = SavedDrill(FORMAT, 0.0, True, played, score_drill(played))
     report = " ".join(format_drill_report(one).split())
-    assert "ttl_ms=2000 [when tested alone: no effect]: 10 violations (batch 3) → 10 violations (batch 4)" in report
+    observed = "10 violations (batch 3) → 10 violations (batch 4)"
+    assert f"ttl_ms=2000 [needless; when tested alone: no effect]: {observed}" in report
     assert "fix fencing=on (minimal fix)" in report
     document = build_drill_json(one)
     assert document["changed"] == [
