@@ -525,9 +525,12 @@ class ReadOnlyDebugger[RunT: DebuggableRun]:
             reasons += render_reasons(listing.claims)
         return self._build_result(*lines, reasons=reasons)
 
+    def _build_exported_trace(self) -> RunTrace:
+        return self.run.trace
+
     def _export(self, command: debug_commands.ExportSteps) -> CommandResult:
         self.run.finish()
-        trace = self.run.trace
+        trace = self._build_exported_trace()
         steps = self.run.steps_available
         first = command.first_step
         last = min(command.last_step or steps, steps)

@@ -33,6 +33,7 @@ from cluster.server_file.model import (
 from cluster.server_file.passwords import is_secret_variable, list_spellings
 from cluster.server_file.tokens import NamedValue, find_tokens, is_setting, name_arguments
 from cluster.text.input_limits import NESTING_MAX, SERVER_EXPANDED_CHARS_MAX
+from cluster.text.phrases import join_words
 
 # Some servers add an offset to a declared port, such as 1 or 10,000, to get another one.
 _FIRST_SIMULATED_PORT = 10_010
@@ -94,6 +95,7 @@ def expand_servers(file: ServerFile, allocations: Mapping[NodeId, Allocation], r
     """
     expander = _Expander(file, allocations, run_id)
     servers = tuple(map(expander.expand_server, file.programs))
+    expander.require_variables()
     named = [*file.constants.items(), *(item for server in servers for item in server.env.items())]
     passwords = [value for name, value in named if name.lower().endswith("password")]
     passwords += (server.password for server in servers)
@@ -168,6 +170,7 @@ class _Expander:
     def __init__(self, file: ServerFile, allocations: Mapping[NodeId, Allocation], run_id: str) -> None:
         self._file = file
         self._budget = ExpansionBudget(file.path)
+        self._missing_variables: dict[str, str] = {}  # the first key that uses each
         self._lists: dict[str, str] = {}
         self._items: dict[str, dict[NodeId, str]] = {}  # each server's part of those lists
         shared = file.constants | {"run_id": run_id}
@@ -335,6 +338,9 @@ class _Expander:
             if found["escaped"]:
                 return found["escaped"]
             value = marks.get(found["name"]) or values.get(found["name"])
+            if value is None and found["name"].startswith("env."):
+                self._missing_variables.setdefault(found["name"].removeprefix("env."), f"{server.table}.{key}")
+                return ""
             if value is None:
                 raise self._error(server, key, self._describe_unknown(server, key, found["name"]))
             self._count(server, key, len(value))
@@ -342,6 +348,15 @@ class _Expander:
 
         self._count(server, key, len(template))
         return _PLACEHOLDER.sub(substitute, template)
+
+    def require_variables(self) -> None:
+        """Raise `ServerFileError` with the names of all `{env.NAME}` that had no value."""
+        if not self._missing_variables:
+            return
+        names = join_words(list(self._missing_variables))
+        subject = f"variable {names} is" if len(self._missing_variables) == 1 else f"variables {names} are"
+        first_key = next(iter(self._missing_variables.values()))
+        raise ServerFileError(self._file.path, first_key, f"the environment {subject} not set")
 
     def _count(self, server: Server, key: str, chars: int) -> None:
         self._budget.spend(f"{server.table}.{key}", chars)
@@ -361,8 +376,6 @@ class _Expander:
             return f"{unknown}; only a server with a `preset` has one, so write the URL with {{{group}.PORT.proxy}}"
         if name == "password":
             return f"{unknown}; set the `password` key"
-        if group == "env":
-            return f"the environment variable {rest} is not set"
         if port in values and ("." in port or port in server.ports):
             return f"{unknown}; add {port.rpartition('.')[2]!r} to that server's `proxied` list"
         if f"{group}1.{rest}" in values:

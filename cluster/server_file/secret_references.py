@@ -9,7 +9,7 @@ import re
 from collections.abc import Sequence
 
 from cluster.core.errors import UsageError
-from cluster.server_file.passwords import MASK, mask_passwords, omit_ordinary
+from cluster.server_file.passwords import MASK, is_ordinary, mask_passwords, omit_ordinary
 
 _CHECKSUM_BYTES = 2  # enough to tell a few secrets apart, and too few to single out one from all that it could be
 _REFERENCE = re.compile(rf"{re.escape(MASK)}@(?P<checksum>[0-9a-f]{{{2 * _CHECKSUM_BYTES}}})")
@@ -26,6 +26,16 @@ def hide_secrets(text: str, secrets: Sequence[str]) -> str:
     return mask_passwords(text, secrets)  # an escaped spelling, which no replay can restore
 
 
+def hide_variables(text: str, variables: Sequence[str]) -> str:
+    """Like `hide_secrets`, but also hide an ordinary value where it is a whole word. Existing references stay."""
+    patterns = [rf"\b{re.escape(each)}\b" if is_ordinary(each) else re.escape(each) for each in variables]
+
+    def hide(found: re.Match[str]) -> str:
+        return found[0] if found["checksum"] else f"{MASK}@{compute_checksum(found[0])}"
+
+    return re.sub("|".join([_REFERENCE.pattern, *patterns]), hide, text)
+
+
 def is_hidden_form(hidden: str, text: str) -> bool:
     """Return whether `hide_secrets` can have turned `text` into `hidden`. This needs no list of the secrets."""
     pieces = _REFERENCE.split(hidden)
@@ -35,20 +45,20 @@ def is_hidden_form(hidden: str, text: str) -> bool:
     return found is not None and list(map(compute_checksum, found.groups())) == checksums
 
 
-def has_hidden_secrets(script: Sequence[str]) -> bool:
-    return any(map(_REFERENCE.search, script))
+def has_reference(text: str) -> bool:
+    return bool(_REFERENCE.search(text))
 
 
-def restore_secrets(script: Sequence[str], secrets: Sequence[str]) -> tuple[str, ...]:
-    """Undo `hide_secrets` in a script. Raise `UsageError` if a line needs a value that is not among the `secrets`."""
-    by_checksum = {compute_checksum(secret): secret for secret in secrets}
+def restore_secrets(text: str, secrets: Sequence[str]) -> str:
+    """Replace the references in a text. Raise `UsageError` if it needs a value that is not among the `secrets`."""
 
     def restore(reference: re.Match[str]) -> str:
-        if reference["checksum"] not in by_checksum:
-            raise UsageError(
-                f"the repro's script line `{reference.string}` needs the secret that it was recorded with; "
-                "give the same variables, parameters and arguments again"
-            )
-        return by_checksum[reference["checksum"]]
+        for secret in secrets:
+            if compute_checksum(secret) == reference["checksum"]:
+                return secret
+        raise UsageError(
+            f"`{text}` in the repro needs the secret or variable that it was recorded with; "
+            "give the same variables, parameters and arguments again"
+        )
 
-    return tuple(_REFERENCE.sub(restore, line) for line in script)
+    return _REFERENCE.sub(restore, text)

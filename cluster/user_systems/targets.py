@@ -6,6 +6,7 @@ have a class for each kind in their own package: `router.loop.RouterTarget`, `si
 """
 
 from collections.abc import Mapping, Sequence
+lazy from urllib.parse import quote
 
 from cluster.commands import model
 from cluster.commands.command import BaseCommand
@@ -84,12 +85,16 @@ class TargetKind:
         return ()
 
     def list_tokens(self) -> tuple[str, ...]:
-        """Return the secrets that are masked only because they are tokens. Repros up to format 13 contain them."""
+        """Return the secrets that are masked only because they are tokens."""
         return ()
 
-    def list_old_secrets(self) -> tuple[str, ...]:
-        """Return what repros up to format 14 mask in shapes and in the codes of crashes, which a replay must match."""
+    def list_variables(self) -> tuple[str, ...]:
+        """Return the values of `{env.NAME}` that are no secrets. Only repros and pages mask them."""
         return ()
+
+    def list_private_values(self) -> tuple[str, ...]:
+        """Return all that a repro or a page must not have."""
+        return list_spellings([*self.list_secrets(), *self.list_variables()])
 
     def list_other_secrets(self) -> tuple[str, ...]:
         tokens = self.list_tokens()
@@ -188,9 +193,14 @@ class Servers(TargetKind):
     def list_tokens(self) -> tuple[str, ...]:
         return list_tokens(self._file)
 
-    def list_old_secrets(self) -> tuple[str, ...]:
-        variables = (value for value in self._file.variables.values() if len(value) >= PART_CHARS_MIN)
-        return list_spellings([*self.list_secrets(), *variables])
+    def list_variables(self) -> tuple[str, ...]:
+        values = [value for value in self._file.variables.values() if len(value) >= PART_CHARS_MIN]
+        if not values:
+            return ()
+        secrets = self.list_secrets()
+        values = [value for value in values if value not in secrets]
+        values += [quote(value, safe="", errors="surrogateescape") for value in values]  # as in a request's path
+        return tuple(value for value in list_spellings(values) if value not in secrets)
 
 
 MESSAGE_NODES = MessageNodes()

@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+import shlex
 import zlib
 from pathlib import Path
 
@@ -175,3 +176,121 @@ def test_real_time_run_masks_a_variable_whatever_its_name(runtime, token_file):
         text = next(Path("out").rglob(name)).read_bytes()
         assert b"*** refused ***" in text
         assert re.findall(b"Zqx-|Jyv-", text) == []
+
+
+SETTINGS = {"TENANT": "zebra", "SITE": "north_yard", "PEER": "10.77.1.9"}
+SETTINGS_FILE = """
+param.label = "none"
+
+[server.gate]
+ports = ["http"]
+proxied = ["http"]
+command = ["{python}", "-IS", "{dir}/toll.py", "gate", "{http}", "{data}/charges", "{env.SITE}"]
+
+[server.lane]
+driver = true
+command = ["{python}", "-IS", "{dir}/toll.py", "lane", "{gate.http.proxy}", "{env.TENANT}/{env.SITE}", "{env.PEER}"]
+
+[check.charged-once]
+command = ["{python}", "-IS", "{dir}/toll.py", "audit", "{gate.data}/charges", "{env.TENANT}"]
+"""
+SETTINGS_PROGRAM = r"""
+import itertools, os, socket, sys, time
+
+def gate(port, path, site):
+    listener = socket.create_server(("127.0.0.1", int(port)))
+    while True:
+        with listener.accept()[0] as link, open(path, "ab", 0) as charges:
+            if body := link.recv(4096).partition(b"\r\n\r\n")[2]:
+                charges.write(body + b"\n")
+                link.sendall(b"HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n")
+
+def post(port, place, body):
+    try:
+        with socket.create_connection(("127.0.0.1", int(port)), 2) as link:
+            link.sendall(f"POST /{place} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+            return link.recv(4096)
+    except OSError:
+        return b""
+
+def lane(port, place, peer):
+    print("billing", place, "through", peer, flush=True)
+    for number in itertools.count(101):
+        while not post(port, place, f"car=C{number}&via={peer}"):
+            time.sleep(0.2)
+        time.sleep(0.2)
+
+def audit(path, tenant):
+    charges = open(path).readlines() if os.path.exists(path) else []
+    if len(charges) != len(set(charges)):
+        print(tenant, "charged a car twice")
+
+globals()[sys.argv[1]](*sys.argv[2:])
+"""
+TOLL = ("lab/toll.toml", "--param", "label=north_yard")
+
+
+@pytest.fixture
+def settings(tmp_path, monkeypatch):
+    """An application whose requests, logs and check have values from the environment that read like settings."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    for name, value in SETTINGS.items():
+        monkeypatch.setenv(name, value)
+    Path("out").mkdir()
+    Path("lab").mkdir()
+    Path("lab/toll.toml").write_text(SETTINGS_FILE)
+    Path("lab/toll.py").write_text(SETTINGS_PROGRAM)
+
+
+def assert_no_settings(*patterns):
+    for pattern in patterns:
+        paths = list(Path("out").glob(pattern))
+        assert paths, pattern
+        for path in paths:
+            text = read_decoded(path).decode(errors="replace")
+            assert re.findall(rf".{{0,60}}(?:{'|'.join(map(re.escape, SETTINGS.values()))})", text) == [], path
+            assert "***" in text, path
+
+
+@needs("native")
+@pytest.mark.usefixtures("settings")
+def test_table_shows_settings_but_its_repro_and_pages_do_not(runtime):
+    done = faultline(runtime, "app", *TOLL, "--only=POST /***/***: response lost", "--out=out")
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "POST /zebra/north_yard" in done.stdout
+    assert_no_settings("repro-*.json", "repro-*.html", "app-*.html")
+    (repro,) = Path("out").glob("repro-*.json")
+    assert find_violation(runtime, "sim", "--repro", str(repro), *TOLL, "--json")["replay"]["same"]
+
+
+@needs("native")
+@pytest.mark.usefixtures("settings")
+def test_repro_without_settings_strikes_the_same_request(runtime, monkeypatch):
+    Path("script.txt").write_text('at 0.5 lose-response lane after "POST /zebra/north_yard"')
+    report = find_violation(
+        runtime, "sim", *TOLL, "--script=script.txt", "--for=3s", "--seeds=0..0", "--out=out", "--json"
+    )
+    (violation,) = report["violations"]
+    assert violation["evidence"] == "zebra charged a car twice"
+
+    done = faultline(
+        runtime, "debug", violation["repro"], *TOLL, "--do=export svg out/run.svg", "--do=save out/my run.json"
+    )
+    assert_no_settings("*.json", "*.html", "run.svg")
+    command = shlex.split(done.stdout.rpartition("recheck")[2])
+    assert command[1:] == ["sim", "--repro", "out/my run.json", "--param", "label=north_yard", "lab/toll.toml"]
+    assert find_violation(runtime, *command[1:], "--json")["replay"]["same"]
+
+    monkeypatch.delenv("SITE")
+    monkeypatch.delenv("PEER")
+    assert "variables SITE and PEER are not set" in faultline(runtime, *command[1:]).stderr
+
+
+@pytest.mark.processes
+@pytest.mark.usefixtures("settings")
+def test_page_of_a_real_time_run_has_no_settings(runtime):
+    faultline(runtime, "own", *TOLL, "--headless", "--for=1s", "--page=out/run.html")
+    page = Path("out/run.html").read_text()
+    assert "billing ***/*** through ***" in page
+    assert_no_settings("run.html")

@@ -28,17 +28,15 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from msgspec.structs import replace
-
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.limits import describe_full_disk, describe_limit_error
-from cluster.server_file.secret_references import restore_secrets
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor
 from cluster.user_systems.sim.messages.run import MessageRun
 from cluster.user_systems.sim.messages.watched_roles import WatchedRoles
+from cluster.user_systems.sim.repros.shared_values import restore_setup
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import Output, ProgramOutcome, RunListener, TurnWatcher
 from cluster.user_systems.sim.runtimes.turns import NodeRefused
@@ -99,7 +97,7 @@ def run_program(
     """
     launcher = apply_params(launcher, setup)
     secrets = launcher.kind.list_secrets()
-    setup = replace(setup, script=restore_secrets(setup.script, secrets))
+    setup = restore_setup(setup, launcher.kind.list_private_values())
     if listener is not None and "role" in dict(launcher.state_options.watches):
         listener = WatchedRoles(setup.nodes, listener).forward
     parent = launcher.work_dir if os.path.isdir(launcher.work_dir) else None  # a Dask worker may not have it

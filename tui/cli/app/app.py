@@ -14,7 +14,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.loading import is_server_file
-from cluster.server_file.passwords import mask_passwords, omit_ordinary
+from cluster.server_file.model import ServerFile
+from cluster.server_file.passwords import MASK, mask_passwords, omit_ordinary
 from cluster.telemetry.specs import SEED_MAX
 from cluster.telemetry.verdict import ExitCode
 from cluster.user_systems.app_cells.runs import Runner
@@ -130,8 +131,7 @@ def command(ctx: click.Context, /, path: str, **options: Any) -> int:
         raise UsageError(f"{path} is not a server file (FILE.toml); for an example, run `faultline examples lab`")
     file = load_servers(path, NO_WORKLOAD, params)
     check_file(file)
-    secrets = omit_ordinary(kind_of(file).list_secrets())  # a cell's name has them masked
-    table_options = table_options._replace(only=[mask_passwords(pattern, secrets) for pattern in table_options.only])
+    table_options = table_options._replace(only=[_match_masks(pattern, file) for pattern in table_options.only])
     is_real_time = options["real_time"] or _must_use_real_time()
     jobs = _choose_jobs(options, is_real_time=is_real_time)
     engine = create_engine(options["engine"], jobs)
@@ -166,6 +166,14 @@ def _parse_table_options(options: Mapping[str, Any]) -> TableOptions:
     if not all(pattern.strip() for pattern in options["only"]):
         raise UsageError("--only: the pattern is empty; give a part of a cell's name, such as 'POST /charges'")
     return TableOptions(options["work_us"], options["pause_us"], options["only"], options["stop_after"])
+
+
+def _match_masks(pattern: str, file: ServerFile) -> str:
+    """Adapt a pattern to the cells' names, which have the secrets masked. A page masks the variables too."""
+    kind = kind_of(file)
+    if kind.list_variables():
+        pattern = pattern.replace(MASK, "…")
+    return mask_passwords(pattern, omit_ordinary(kind.list_secrets()))
 
 
 def _must_use_real_time() -> bool:

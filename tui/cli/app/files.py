@@ -7,12 +7,15 @@ from pathlib import Path
 
 from cluster.core.errors import UsageError
 from cluster.failure_story.diagnosis import Diagnosis
+from cluster.server_file.passwords import mask_passwords
 from cluster.sim.repros.failure_files import FailureFiles
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.output_files import check_output, require_writable, save_output
 from cluster.text.output_marks import LOG_HEADER, OutputKind
 from cluster.user_systems.app_cells.runs import Run, Runner
 from cluster.user_systems.app_cells.table import Failure, Table
+from cluster.user_systems.sim.repros.shared_values import VariableRedactor
+from cluster.user_systems.targets import kind_of
 from tui.browser.run_page.page import Page
 from tui.browser.run_page.timeline import Timeline
 from tui.cli.app.commands import Commands
@@ -69,9 +72,13 @@ class TableFiles:
             command = (
                 f"# Repeat this run exactly:\n{self._commands.format_replay(repro.name)}\n# Or its cell:\n{command}"
             )
-        sources = {"Command": command, **read_server_file(self._runner.file)}
-        details = [("cell", failure.example.describe())]
-        page = Page(Timeline(run.items), run.verdict, details, sources, self._commands.secrets, diagnosis)
+        kind = kind_of(self._runner.file)
+        variables = kind.list_variables()
+        redact = VariableRedactor(variables).redact
+        sources = {"Command": mask_passwords(command, variables), **read_server_file(self._runner.file)}
+        details = [("cell", mask_passwords(failure.example.describe(), variables))]
+        timeline = Timeline(redact(run.items))
+        page = Page(timeline, run.verdict, details, sources, kind.list_private_values(), redact(diagnosis))
         failure.page = self._write(repro.with_suffix(".html"), page.render().encode())
 
     def save_exit_log(self, table: Table) -> None:

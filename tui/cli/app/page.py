@@ -6,9 +6,11 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
+from cluster.server_file.passwords import mask_passwords
 from cluster.text.phrases import format_count
 from cluster.user_systems.app_cells.story import CellStory
 from cluster.user_systems.app_cells.table import Failure, Table
+from cluster.user_systems.targets import kind_of
 from tui.browser.run_page.page import escape_text, render_document
 from tui.cli.app import wording
 from tui.cli.app.commands import Commands
@@ -29,10 +31,11 @@ class _TablePage:
     def __init__(self, table: Table, commands: Commands, path: Path) -> None:
         self._table = table
         self._commands = commands
+        self._variables = kind_of(table.file).list_variables()
         self._folder = path.absolute().parent
 
     def escape(self, text: str) -> str:
-        return escape_text(text, self._commands.secrets)
+        return escape_text(mask_passwords(text, self._variables), self._commands.secrets)
 
     def list_parts(self) -> Iterator[str]:
         table = self._table

@@ -14,6 +14,7 @@ from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.output_files import save_output
 from cluster.user_systems.sim.driver import record_into
 from cluster.user_systems.sim.repros.repro import Program
+from cluster.user_systems.sim.repros.shared_values import VariableRedactor
 from cluster.user_systems.sim.run.outcome import ProgramOutcome
 from cluster.user_systems.sim.search.report import ProgramReport
 from cluster.user_systems.sim.setup import ProgramSetup, parse_lines
@@ -66,7 +67,9 @@ def _build_page(
     repro: str = "",
 ) -> Page:
     file, identity = program.launcher.servers, program.identity
-    secrets = program.launcher.kind.list_secrets()
+    secrets = program.launcher.kind.list_private_values()
+    redact = VariableRedactor(program.launcher.kind.list_variables()).redact
+    outcome = redact(outcome)
     command = format_command(["sim", *remove_options(ctx.meta["arguments"], ("--page", "--out"))], secrets)
     if repro:
         replay = format_command(["sim", "--repro", repro, *identity.options, "--", *ctx.params["program"]], secrets)
@@ -78,8 +81,8 @@ def _build_page(
         *(("note", text) for text in list_line_notes(outcome.script_results, RENUMBERED_NOTE)),
         *(("crash", text) for text in outcome.crash_details),
     ]
-    run = Timeline(recorded)
+    run = Timeline(redact(recorded))
     lines = map(run.format_script_line, parse_lines(outcome.setup, outcome.setup.script))
     script = {"Script (its times count from the workload's start)": "\n".join(lines)}
     sources = {"Command": command, **script, **read_server_file(file)}
-    return Page(run, outcome.verdict, details, sources, secrets, diagnosis)
+    return Page(run, outcome.verdict, details, sources, secrets, redact(diagnosis))

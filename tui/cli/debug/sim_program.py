@@ -18,6 +18,7 @@ from cluster.reports.skips import RunWarning
 from cluster.runtime.platform.system import usable_core_count
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import mask_passwords, omit_ordinary
+from cluster.server_file.tokens import mask_arguments
 from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
 from cluster.sim.sweep.engines import Engine
 from cluster.telemetry.events import Event
@@ -100,7 +101,9 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
             if options["log_dir"]:
                 run_with_logs(program.launcher, choose_setup(plan, seeds[0]), options["log_dir"])
             report = _sweep(ctx, program, plan, seeds, engine, script)
-    add_experiment_commands(report, options["program"])
+    secrets = omit_ordinary(program.launcher.kind.list_secrets())
+    argv = mask_arguments(options["program"], secrets)  # before it is quoted, or a shell would expand the asterisks
+    add_experiment_commands(report, argv)
     code = int(report.verdict.code)
     is_brief = not (options["as_json"] or options["details"])
     # In a terminal, this line would only repeat the verdict above the story.
@@ -111,11 +114,10 @@ def simulate_program(ctx: click.Context, engine: Engine) -> int:
     if options["as_json"]:
         text = json.dumps(report.document() | ({"log_dir": options["log_dir"]} if file else {}), ensure_ascii=False)
     elif is_brief:
-        text = format_brief_report(report, options["program"], options["log_dir"])
+        text = format_brief_report(report, argv, options["log_dir"])
     else:
-        text = format_program_report(report, options["program"], options["log_dir"])
+        text = format_program_report(report, argv, options["log_dir"])
     # The report quotes the user's own command line and script, and perhaps an older repro.
-    secrets = omit_ordinary(program.launcher.kind.list_secrets())
     if repro:
         secrets += list_stored_tokens(repro, program)
     print(type(text)(mask_passwords(text, secrets)))  # a `TerminalText` keeps its colors
@@ -274,7 +276,8 @@ def _sweep(
     elif options["page"] and not report.page:
         print_error(f"--page: {options['page']} was not written", GOOD)
     if totals.strict_seed is not None and not options["repro"]:
-        report.strict_command = format_strict_command(ctx.meta["arguments"], totals.strict_seed)
+        secrets = omit_ordinary(program.launcher.kind.list_secrets())
+        report.strict_command = format_strict_command(ctx.meta["arguments"], totals.strict_seed, secrets)
     maintenance = [name for name, action in program.launcher.kind.actions.items() if action.is_maintenance]
     if (
         report.verdict.code == GOOD

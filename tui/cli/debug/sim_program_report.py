@@ -13,6 +13,7 @@ from cluster.failure_story.diagnosis import HANG, UNRECOVERED, VACUOUS, summariz
 from cluster.reports.user_node_report import qualify_pass
 from cluster.runtime.standard_streams import TerminalText
 from cluster.scripts.verdict import derive_verdict
+from cluster.server_file.tokens import mask_arguments
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
@@ -409,10 +410,10 @@ def add_experiment_commands(report: ProgramReport, argv: Sequence[str]) -> None:
             failure.cause_commands.append(command if repro else "")
 
 
-def format_strict_command(arguments: Sequence[str], seed: int) -> str:
+def format_strict_command(arguments: Sequence[str], seed: int, secrets: Sequence[str]) -> str:
     """Return the `sim` command with these arguments, changed to run one seed with `--strict`."""
     kept = ["--strict", "--seeds", f"{seed}..{seed}", *remove_options(arguments, _SWEEP_OPTIONS)]
-    return f"{with_launcher_name('faultline sim')} {shlex.join(kept)}"
+    return f"{with_launcher_name('faultline sim')} {shlex.join(mask_arguments(kept, secrets))}"
 
 
 def _quote_program(report: ProgramReport, argv: Sequence[str]) -> str:

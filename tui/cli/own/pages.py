@@ -66,7 +66,7 @@ def read_server_file(file: ServerFile | None) -> dict[str, str]:
         return {}
     text = Path(file.path).read_text("utf-8", "replace")
     # A default that --param has replaced is no token of this run.
-    secrets = list_spellings([*kind_of(file).list_secrets(), *find_tokens(name_strings(text))])
+    secrets = list_spellings([*kind_of(file).list_private_values(), *find_tokens(name_strings(text))])
     text = mask_credentials(text, secrets)
     if file.is_application:
         text = mask_output(text)
@@ -176,7 +176,7 @@ def _build_page(spec: LabSpec, steps: Steps, code: int, reason: str, results: Se
     whole = _index_long_lines(logs)
     run.logs = [line._replace(text=whole.get(line.text, line.text)) for line in run.logs]
     file = spec.user_nodes.servers if spec.user_nodes else None
-    secrets = kind_of(file, spec.user_nodes.command if spec.user_nodes else (), os.environ).list_secrets()
+    secrets = kind_of(file, spec.user_nodes.command if spec.user_nodes else (), os.environ).list_private_values()
     ctx = click.get_current_context()
     words = remove_options(ctx.meta["arguments"], ("--seed", "--record", "--page", "--test-count", "--script"))
     if file and is_address(ctx.params["program"][0]):  # any part of a URL may be a password

@@ -5,7 +5,7 @@ with one change: a dropped or delayed message, one more script line, or an undon
 """
 
 import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from string import ascii_lowercase
 from typing import Any, ClassVar
@@ -20,6 +20,7 @@ from cluster.debugger import debug_commands
 from cluster.debugger.answers.descriptions import format_seconds
 from cluster.debugger.answers.rendering import format_violation
 from cluster.debugger.debugger import CommandResult, WriteFile
+from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.user_systems.exchanges import outcome_step, record_of
 from cluster.debugger.user_systems.requests.debugger import RequestDebugger
 from cluster.debugger.user_systems.run import ObservedRun
@@ -34,7 +35,6 @@ from cluster.telemetry.event_types.reported_state import StateViolated
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.events import Event, FaultBegan, LabOpened
 from cluster.telemetry.history.history_line import HistoryLine
-from cluster.text.escaping import quote_path
 from cluster.text.phrases import format_count
 from cluster.text.plaintext import mask_controls
 from cluster.user_systems.sim.debugger.native import NativeDebugger
@@ -43,6 +43,7 @@ from cluster.user_systems.sim.debugger.source import UNAVAILABLE, Console, Sourc
 from cluster.user_systems.sim.debugger.stops import Stop, find_stop, find_stop_at
 from cluster.user_systems.sim.driver import record_into, run_program
 from cluster.user_systems.sim.repros.repro import Program, ProgramRepro
+from cluster.user_systems.sim.repros.shared_values import VariableRedactor
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import Output
 from cluster.user_systems.sim.search.changes import RunChanges
@@ -60,12 +61,16 @@ class ProgramBranch(ObservedRun):
         opened, *events = self.recorded
         assert isinstance(opened, LabOpened), "a run begins with this event"
         super().__init__(opened, over=True)
-        for event in events:
-            # An experiment names a fault's resolved target, which `compare` must not report as a difference.
-            self.add_event(replace(event, requested_text=event.text) if isinstance(event, FaultBegan) else event)
-        self.merge_until(END_OF_TIME_US)
+        _add_events(self, events)
         phases = (event for event in events if isinstance(event, PhaseChanged))
         self.began_us = next((event.at_us for event in phases if event.phase == PHASE_RUNNING), END_OF_TIME_US)
+
+
+def _add_events(run: ObservedRun, events: Iterable[Event | HistoryLine]) -> None:
+    for event in events:
+        # An experiment names a fault's resolved target, which `compare` must not report as a difference.
+        run.add_event(replace(event, requested_text=event.text) if isinstance(event, FaultBegan) else event)
+    run.merge_until(END_OF_TIME_US)
 
 
 class ProgramDebugger(BranchingDebugger[ProgramBranch], RequestDebugger[ProgramBranch]):
@@ -224,6 +229,18 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch], RequestDebugger[ProgramB
     def _compare_with(self, base: ProgramBranch) -> Comparison:
         return compare_branches(base, self.run, _describe_final_state)
 
+    def _build_exported_trace(self) -> RunTrace:
+        variables = self._launcher.kind.list_variables()
+        if not variables:
+            return self.run.trace
+        redact = VariableRedactor(variables).redact
+        opened, *events = redact(self.run.recorded)
+        assert isinstance(opened, LabOpened), "a run begins with this event"
+        masked = ObservedRun(opened, over=True)
+        _add_events(masked, events)
+        masked.set_diagnosis(redact(self._diagnosis) if self.run is self._original else None)
+        return masked.trace
+
     def _save(self, request: debug_commands.Save) -> CommandResult:
         outcome = self.run.outcome
         if not outcome.findings:
@@ -236,10 +253,16 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch], RequestDebugger[ProgramB
             setup=outcome.setup,
         )
         self._write(request.file, self._program.encode_repro(repro, outcome, self.run.recorded))
-        command = f"faultline sim --repro {quote_path(request.file)} {shlex.join(repro.program.options)}".strip()
-        command += f" {repro.program.command}"
+        command = shlex.join(["faultline", "sim", "--repro", request.file, *self._list_program_arguments()])
         verdict = self.run.trace.protocols.name_servers(self._violation_suffix())
-        return self._build_result(f"{request.file}: saved; '{command}' replays this branch{verdict}")
+        return self._build_result(f"{request.file}: saved{verdict}", f"  recheck   {command}")
+
+    def _list_program_arguments(self) -> list[str]:
+        identity = self._program.identity
+        file = self._launcher.servers
+        argv = [file.path] if file else shlex.split(identity.command)  # the identity has only the file's name
+        separator = ["--"] if any(word.startswith("-") for word in argv) else []
+        return [*identity.options, *separator, *argv]
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], CommandResult]]] = {
         **BranchingDebugger.handlers,

@@ -25,7 +25,7 @@ from cluster.server_file.host import build_search_path
 from cluster.server_file.model import ServerFile
 from cluster.server_file.passwords import MASK, mask_passwords
 from cluster.server_file.placeholders import expand_constants
-from cluster.server_file.secret_references import compute_checksum
+from cluster.server_file.secret_references import compute_checksum, has_reference, hide_variables, is_hidden_form
 from cluster.user_systems.sim.runtimes.native.build import describe_machine
 from cluster.user_systems.sim.runtimes.native.settings import is_program_code
 from cluster.user_systems.targets import Servers
@@ -115,7 +115,7 @@ def has_param(file: ServerFile, name: str, value: str, stored: Dependencies | No
     with_tokens = _mask_params(file, Servers(file).list_other_secrets())[name]
     if stored and name in stored.checksums:
         return compute_checksum(with_tokens) == stored.checksums[name]
-    return value in (list_params(file)[name], with_tokens)  # an older repro has its tokens
+    return is_hidden_form(value, list_params(file)[name]) or value == with_tokens  # an older repro has its tokens
 
 
 def _to_stored_text(text: str, secrets: tuple[str, ...]) -> str:
@@ -124,14 +124,17 @@ def _to_stored_text(text: str, secrets: tuple[str, ...]) -> str:
 
 def collect_dependencies(file: ServerFile, imports: Iterable[str]) -> Dependencies:
     """Describe a run of `file` on this machine, in which the programs read the files `imports`."""
-    secrets = Servers(file).list_secrets()
+    kind = Servers(file)
+    secrets = kind.list_private_values()
+    variables = kind.list_variables()
+    params = {name: hide_variables(value, variables) for name, value in list_params(file).items()}
     places = {f"{{{name}}}": file.constants[name] for name in ("dir", "python") if name in file.constants}
     for server in file.servers:  # Redis, for one, sends this path to its peers
         executable = expand_constants(server.command[0], file.constants)
         path = shutil.which(executable, path=build_search_path(server, file.constants))
         places[f"the path of {server.group}'s executable"] = resolve_folder(path) if path else ""
     machine = describe_machine() | {name: _to_stored_text(path, secrets) for name, path in places.items()}
-    found = Dependencies(list_params(file), {}, {}, machine, _hash_examples(), _list_checksums(file))
+    found = Dependencies(params, {}, {}, machine, _hash_examples(), _list_checksums(file))
     named = _find_named_files(file)
     folder = os.path.realpath(os.path.dirname(file.path))
     # Python reads bytecode in place of its source, and bytecode contains the source's modification time.
@@ -170,8 +173,12 @@ def _has_param_changed(stored: Dependencies, current: Dependencies, name: str) -
         return False
     before = stored.params[name]
     after = current.params[name]
+    if has_reference(before):  # it has the value of an `{env.NAME}` that is no secret
+        return before != after and not is_hidden_form(before, after)
     if MASK in before:
         return False
+    if has_reference(after):
+        return not is_hidden_form(after, before)
     if MASK in after:  # a token in place of a setting can be a fix, as with `idempotency_key`
         return name in current.checksums and compute_checksum(before) != current.checksums[name]
     return before != after

@@ -25,7 +25,7 @@ from cluster.failure_story.diagnosis import Diagnosis
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import MASK, list_spellings, mask_passwords
-from cluster.server_file.secret_references import has_hidden_secrets, hide_secrets
+from cluster.server_file.secret_references import has_reference, hide_secrets, is_hidden_form
 from cluster.server_file.tokens import find_tokens, mask_arguments, name_arguments
 from cluster.sim.repros.repro_format import RECORDING_BYTES_MAX, is_program_repro
 from cluster.telemetry.display.check_names import display_check
@@ -53,6 +53,7 @@ from cluster.user_systems.sim.repros.dependencies import (
     list_program_changes,
     list_system_changes,
 )
+from cluster.user_systems.sim.repros.shared_values import VariableRedactor, hide_in_option, hide_in_pattern
 from cluster.user_systems.sim.repros.state_trimming import trim_states
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import Finding, ProgramOutcome
@@ -127,8 +128,9 @@ class Program(msgspec.Struct, frozen=True):
             seed = repro.setup.seed
             count = max(SERVER_SEEDS, seed - repro.seeds[0] + 1)
             repro = replace(repro, plan=narrow_plan(repro.plan, seed), seeds=(seed, seed + count - 1))
-        repro = replace(self._add_dependencies(repro, outcome), recording=encode_recording(items))
-        return encode_program_repro(self._hide_secrets(repro))
+        repro = self._hide_variables(self._hide_secrets(self._add_dependencies(repro, outcome)))
+        items = VariableRedactor(self.launcher.kind.list_variables()).redact(items)
+        return encode_program_repro(replace(repro, recording=encode_recording(items)))
 
     def _hide_secrets(self, repro: ProgramRepro) -> ProgramRepro:
         secrets = self.launcher.kind.list_secrets()
@@ -136,6 +138,20 @@ class Program(msgspec.Struct, frozen=True):
         plan = replace(repro.plan, script=tuple(hide_secrets(line, secrets) for line in repro.plan.script))
         setup = replace(repro.setup, script=tuple(hide_secrets(line, secrets) for line in repro.setup.script))
         return replace(repro, plan=plan, setup=setup)
+
+    def _hide_variables(self, repro: ProgramRepro) -> ProgramRepro:
+        variables = self.launcher.kind.list_variables()
+        redact = VariableRedactor(variables).redact
+        options = tuple(hide_in_option(word, variables) for word in repro.program.options)
+        script = tuple(hide_in_pattern(line, variables) for line in repro.plan.script)
+        return replace(
+            repro,
+            program=replace(repro.program, options=options),
+            finding=redact(repro.finding),
+            diagnosis=redact(repro.diagnosis),
+            plan=replace(repro.plan, script=script),
+            setup=redact(repro.setup),
+        )
 
     def list_missing_variables(self, repro: ProgramRepro) -> list[str]:
         """Return the secret variables that the stored run has inherited, and that are not set now."""
@@ -309,10 +325,12 @@ def check_replay(repro: ProgramRepro, program: Program, outcome: ProgramOutcome)
     """Raise `UsageError` if a replay could not run the check that the repro failed, or has a broken option."""
     options = _mask_options(repro, program)
     check = repro.finding.check
+    given = program.identity.options
+    has_other_options = len(options) != len(given) or not all(map(is_hidden_form, options, given, strict=True))
     # In a shrunk run, an expression of the sweep may have nothing to read.
-    if outcome.unusable_code and options != program.identity.options:
+    if outcome.unusable_code and has_other_options:
         raise UsageError(outcome.unusable_code)
-    is_omitted = options and options != program.identity.options and repro.finding.is_of_state
+    is_omitted = options and has_other_options and repro.finding.is_of_state
     caseless = (name for name, gap in outcome.state_gaps.items() if gap in NO_CASE_GAPS)  # as after a fix
     checks = (*outcome.state_checks, *caseless, *program.launcher.state_options.invariant_names)
     if is_omitted and check not in checks and not outcome.find(repro.finding.kind):
@@ -420,7 +438,7 @@ def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
 def encode_program_repro(repro: ProgramRepro) -> bytes:
     """Encode a repro in the current format, even if it was read from an older one."""
     needs_newest = repro.setup.options.servers or repro.setup.numbers_repetitions or repro.setup.is_explored
-    has_secrets = MASK in repro.program.command or has_hidden_secrets(repro.setup.script)
+    has_secrets = MASK in repro.program.command or any(map(has_reference, repro.setup.script))
     repro = replace(repro, format=_NEWEST_FORMAT if needs_newest or has_secrets else _FORMAT)
     return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
 

@@ -499,8 +499,7 @@ class Run(ABC):
             code = ""
             if name == NO_CRASHES and self._setup.is_explored:
                 target = self._launcher.kind
-                secrets = self._secrets if self._setup.keeps_settings else target.list_old_secrets()
-                code = name_crash(check.evidence, secrets, is_application=target.is_application)
+                code = name_crash(check.evidence, target.list_private_values(), is_application=target.is_application)
             findings += problems or [Finding(name, code, check.evidence, output=check.output)]
         if violation := revisions.violation:  # last, because a lost write or a stale read also has a wrong revision
             findings.append(Finding(revisions.name, "", violation.status.evidence, violation.witness))

@@ -113,8 +113,7 @@ def _mask_crash_code(repro: ProgramRepro, program: Program, outcome: ProgramOutc
     if repro.finding.check != NO_CRASHES or not repro.setup.is_explored or outcome.find(repro.finding.kind):
         return repro
     target = program.launcher.kind
-    secrets = target.list_secrets() if repro.setup.keeps_settings else target.list_old_secrets()
-    code = name_crash(repro.finding.evidence, secrets, is_application=target.is_application)
+    code = name_crash(repro.finding.evidence, target.list_private_values(), is_application=target.is_application)
     return replace(repro, finding=replace(repro.finding, code=code))
 
 

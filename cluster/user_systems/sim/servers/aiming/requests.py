@@ -274,4 +274,4 @@ def _list_request_secrets(file: ServerFile, setup: ProgramSetup) -> tuple[str, .
     if setup.keeps_settings:
         return add_parts(kind.list_secrets())
     unmasked = () if setup.masks_tokens else kind.list_tokens()
-    return tuple(secret for secret in kind.list_old_secrets() if secret not in unmasked)
+    return tuple(secret for secret in kind.list_private_values() if secret not in unmasked)
