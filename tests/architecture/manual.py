@@ -23,7 +23,7 @@ from cluster.commands.verbs.user_nodes import DUPLICATE_MESSAGE_VERB
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.sim.repros import flight_recorder
-from cluster.sim.repros.repro import REPRO_BYTES_MAX
+from cluster.sim.repros.repro_format import REPRO_BYTES_MAX
 from cluster.telemetry.display.check_names import DISPLAY_NAMES
 from cluster.telemetry.verdict import Verdict
 from cluster.text import input_limits as limits

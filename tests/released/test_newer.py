@@ -14,7 +14,7 @@ from cluster.core.kv.image import IMAGE_VERSION
 from cluster.lab.session import recording_format
 from cluster.lab.session.playback import Recording
 from cluster.net.framing import HEADER_BYTES
-from cluster.sim.repros import repro
+from cluster.sim.repros import repro_format
 from cluster.storage import snapshot_files, wal
 from scenarios.drill.report import saved_drill
 from scenarios.records import version as run_version
@@ -46,9 +46,9 @@ def test_newer_recording_is_rejected(command: str, tmp_path: Path, capsys: pytes
 def test_newer_repro_is_rejected(command: tuple[str, ...], tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """The version is checked first, because the other fields may have changed."""
     file = tmp_path / "future.json"
-    file.write_text(f'{{"format": "faultline repro {repro.VERSION + 1}", "seeds": [1]}}')
+    file.write_text(f'{{"format": "faultline repro {repro_format.VERSION + 1}", "seeds": [1]}}')
     assert run([*command, str(file)]) == 2
-    assert str(file) in assert_rejected(capsys, repro.VERSION)
+    assert str(file) in assert_rejected(capsys, repro_format.VERSION)
 
 
 @pytest.mark.parametrize("options", [[], ["--score"], ["--postmortem"]])

@@ -145,17 +145,6 @@ def _require_duration(text: str) -> Micros:
     return duration_us
 
 
-def uses_new_actions(lines: Iterable[str]) -> bool:
-    """Return whether any of these overrides has an action that release 0.9.0 cannot replay."""
-    for line in lines:
-        action = parse_override(line).action
-        if not isinstance(action, StepAction):
-            return True
-        if isinstance(action, LabCommand) and isinstance(action.command, model.SetSetting):
-            return True
-    return False
-
-
 def adds_lab_clients(lines: Iterable[str]) -> bool:
     return any(isinstance(parse_override(line).action, AddLabClients) for line in lines)
 

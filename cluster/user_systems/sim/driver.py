@@ -106,7 +106,7 @@ def run_program(
             secrets,
             is_application=launcher.kind.is_application,
             keeps_values=launcher.kind.keeps_request_values,
-            request_secrets=() if setup.masks_tokens else launcher.kind.list_tokens(),
+            request_secrets=launcher.kind.list_tokens() if setup.has_tokens_in_shapes else (),
         )
         forward = None if listener is None else lambda item: listener(redactor.redact(item))
         run = _choose_run_class(launcher)(launcher, setup, forward, outputs, watch)

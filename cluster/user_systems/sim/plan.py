@@ -91,7 +91,7 @@ class SweepPlan(msgspec.Struct, frozen=True, kw_only=True):
     varies_latency: bool
     fault_kinds: tuple[str, ...]
     script: tuple[str, ...]
-    numbers_repetitions: bool = False
+    numbers_repetitions: bool = True
     exploration: Exploration | None = None
 
 
@@ -134,7 +134,6 @@ def build_plan(
         varies_latency=varies_latency,
         fault_kinds=() if script and faults is None else kinds,
         script=tuple(line.text for line in script),
-        numbers_repetitions=any(isinstance(line.command, model.Repeat) for line in script),
         exploration=exploration,
     )
     check_plan(plan)
@@ -300,16 +299,7 @@ def _choose_server_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         plan = replace(plan, options=_choose_latency(plan.options, _LATENCIES[:4], rng), varies_latency=False)
     if plan.rate is None:  # strikes wait for writes
         plan = replace(plan, rate=rng.choice(_RATES[1:]))
-    setup = replace(
-        choose_timed_setup(plan, seed),
-        checks_recovery=True,
-        rereads_missing=True,
-        checks_writes=True,
-        masks_tokens=True,
-        keeps_settings=True,
-        resolves_names=True,
-        follows_requests=True,
-    )
+    setup = choose_timed_setup(plan, seed)
     if plan.is_adaptive:
         setup = replace(
             setup, duration_max_us=_find_horizon_us(plan), service_timeout_us=_find_service_timeout_us(plan)
@@ -359,8 +349,6 @@ def choose_timed_setup(plan: SweepPlan, seed: int) -> ProgramSetup:
         _build_empty_setup(plan, seed),
         options=options,
         stalls_threads=SeededRng(seed, "threads").chance(0.5),
-        simulates_disk=True,
-        simulates_directories=True,
         faults=tuple(_generate_faults(plan, SeededRng(seed, "faults"))),
         operations=tuple(_generate_operations(plan, SeededRng(seed, "operations"))),
     )

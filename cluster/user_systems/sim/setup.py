@@ -29,6 +29,8 @@ HOP_US: Final[Micros] = 100
 DURATION_MAX_US: Final[Micros] = 3_600 * SECOND
 # When a loop stops a run. Older repros use "at-limit", and "at-once" shortens the repro of a known loop.
 LoopStop = Literal["at-limit", "early", "at-once"]
+# The variables are the values of `{env.NAME}`. The passwords are the secrets other than tokens.
+ShapeMasks = Literal["secrets", "secrets-and-variables", "passwords-and-variables"]
 
 
 class PlannedOperation(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
@@ -146,6 +148,8 @@ class Pin(msgspec.Struct, frozen=True, array_like=True):
 class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     """The inputs of one run. Times count from the moment at which all nodes are initialized.
 
+    The switches that are on by default are off only in older repros (see `repros.migrations`).
+
     Attributes:
         options: The workload, the checks and the latency. Its `command` is empty and unused.
         duration_us: When all faults are healed and the final reads begin.
@@ -153,25 +157,22 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
         service_timeout_us: How long such a run waits for the first leader, and for the first acknowledged write.
         stalls_threads: Whether threads are suspended briefly at random calls, to expose races.
         simulates_disk: Whether the shims report file operations, asynchronous ones take time, and random crashes can
-            strike inside a step. The nodes' default random generators are then also reseeded periodically. It is off
-            in the repros of older releases.
+            strike inside a step. The nodes' default random generators are then also reseeded periodically.
         simulates_directories: Whether the seed decides the order of listings, and a power loss follows files that
-            were moved between directories or into the data directory. It is also off in older repros.
-        checks_recovery: Whether servers fail if they never serve their data again. It is also off in older repros.
-        rereads_missing: Whether a write that the final reads miss is read again later. It is also off in older repros.
-        checks_writes: Whether servers fail if they never accept a write again. It is also off in older repros.
+            were moved between directories or into the data directory.
+        extends_final_checks: Whether a write that the final reads miss is read again later, and servers must then
+            accept a write.
         follows_requests: Whether an application's run waits for its requests to recover and its drivers to exit, and
-            matches patterns as scripts now do. It is also off in older repros.
-        resolves_names: Whether servers can be reached by name, and at a `proxy_port`. It is also off in older repros.
-        masks_tokens: Whether the shapes of requests lack the file's tokens. The faults of older repros name them.
-        keeps_settings: Whether those shapes keep the values of `{env.NAME}` that are no secrets. Older repros do not.
+            matches patterns as scripts do.
+        resolves_names: Whether servers can be reached by name, and at a `proxy_port`.
+        masked_in_shapes: What the shapes of requests lack. The aimed faults name those shapes.
         keeps_lock_files: Whether a power loss spares the contents of a server's lock files, as with `is_explored`.
         skipped_stalls: Stalls that do not happen.
         kept_changes: File operations that reach the disk at once, along with those that they depend on.
         faults: The random faults, as script lines. While no leader is known, `leader` means a random node.
         strike_kinds: The kinds of fault that messages can trigger. An outcome's setup has these faults in `faults`.
         script: The lines of the user's script.
-        numbers_repetitions: Whether the script has `every` lines that get fault IDs. In older repros, they get none.
+        numbers_repetitions: Whether the faults of the script's `every` lines get IDs.
         is_explored: Whether `--explore` chose it. Its faults can interrupt its actions, which may therefore fail.
         point_kinds: Like `strike_kinds`, for crash points that can overlap other faults and actions.
         trigger_kinds: Like `strike_kinds`, for the faults and actions that milestones can trigger.
@@ -187,15 +188,12 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     duration_max_us: Micros = 0
     service_timeout_us: Micros = 0
     stalls_threads: bool = False
-    simulates_disk: bool = False
-    simulates_directories: bool = False
-    checks_recovery: bool = False
-    rereads_missing: bool = False
-    checks_writes: bool = False
-    resolves_names: bool = False
-    follows_requests: bool = False
-    masks_tokens: bool = False
-    keeps_settings: bool = False
+    simulates_disk: bool = True
+    simulates_directories: bool = True
+    extends_final_checks: bool = True
+    resolves_names: bool = True
+    follows_requests: bool = True
+    masked_in_shapes: ShapeMasks = "secrets"
     keeps_lock_files: bool = False
     skipped_stalls: tuple[Stall, ...] = ()
     kept_changes: tuple[FileChange, ...] = ()
@@ -203,7 +201,7 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     crash_points: tuple[CrashPoint, ...] = ()
     strike_kinds: tuple[str, ...] = ()
     script: tuple[str, ...] = ()
-    numbers_repetitions: bool = False
+    numbers_repetitions: bool = True
     overrides: tuple[MessageOverride, ...] = ()
     operations: tuple[PlannedOperation, ...] = ()
     loop_stop: LoopStop = "at-limit"
@@ -214,6 +212,10 @@ class ProgramSetup(msgspec.Struct, frozen=True, kw_only=True):
     strikes_from_us: Micros = 0
     triggers: tuple[Trigger, ...] = ()
     params: dict[str, str] = {}
+
+    @property
+    def has_tokens_in_shapes(self) -> bool:
+        return self.masked_in_shapes == "passwords-and-variables"
 
     @property
     def holds(self) -> tuple[Hold, ...]:

@@ -59,6 +59,7 @@ def test_gossip_rate_follows_the_setup(setup, is_live):
 def test_repro_without_a_gossip_revision_keeps_the_slow_rate():
     document = json.loads(encode_repro(build_repro(run(scripted("at 1 rumour tea", gossip_revision=1)))))
     del document["setup"]["gossip_revision"], document["setup_hash"]
+    document["format"] = "faultline repro 4"
     assert replay(decode_repro(json.dumps(document).encode(), "old.json"))[1]
 
 

@@ -6,15 +6,14 @@ running the setup again gives a different run (a *divergence*), the stored recor
 
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 from cluster.core.errors import UsageError
 from cluster.lab.session.journal import Journal
 from cluster.lab.session.recording import Recording
 from cluster.lab.session.recording_format import HEADER_PREFIX
 from cluster.sim.repros.flight_recorder import decompress_recording
-from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
-from cluster.sim.repros.repro_format import REPRO_BYTES_MAX, is_program_repro
+from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, convert_repro, decode_repro, is_same_run, try_replay
+from cluster.sim.repros.repro_format import REPRO_BYTES_MAX, parse_repro
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
@@ -22,14 +21,9 @@ from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_input
 from cluster.text.output_files import write_new_file
 from cluster.user_systems.targets import kind_of
-lazy from cluster.user_systems.sim.repros.repro import (
-    decode_program_repro,
-)  # the built-in cluster starts faster without it
+lazy from cluster.user_systems.sim.repros.repro import ProgramRepro, convert_program_repro
 
-if TYPE_CHECKING:
-    from cluster.user_systems.sim.repros.repro import ProgramRepro
-
-# The file header of recording format 1. A repro file (format 4) embeds such a recording without the header.
+# The file header of recording format 1. A repro embeds such a recording without the header.
 _RECORDING_HEADER = HEADER_PREFIX + b"1\n"
 
 
@@ -40,11 +34,8 @@ def load_repro(path: str) -> Repro:
 
 def decode_any_repro(data: bytes, path: str) -> Repro | ProgramRepro:
     """Decode a repro of the built-in cluster or of a user's program. Raise `UsageError` if it is invalid."""
-    if not is_program_repro(data, path):
-        return decode_repro(data, path)
-    repro = decode_program_repro(data, path)
-    assert repro is not None
-    return repro
+    stored = parse_repro(data, path)
+    return convert_program_repro(stored, path) if stored.is_of_program else convert_repro(stored, path)
 
 
 def describe_divergence(repro: Repro) -> str:

@@ -38,24 +38,6 @@ _INTERPRETER_FILE = re.compile(
 )
 _SHARED_LIBRARY = re.compile(r"\.so[\d.]*$")
 _BYTECODE = re.compile(r"__pycache__/([^/.]+)\.[^/]*pyc$")
-# The server files and their programs in 0.7.0, whose repros do not record what was shipped.
-_FIRST_SHIPPED = (
-    "bee70035175d713b2a8863c9abcb0e1f",  # consul.toml
-    "81de1985c8c078fa03a67c38d454a0d8",  # etcd-drill.toml
-    "5f062bc110fb5858cafe6b68fedc4713",  # etcd.toml
-    "e78f8f9a63df8fc5c07be1dd4dc78fd9",  # patroni-drill.toml
-    "f9ad45215fe4564e6dd5f4d48c5736f2",  # patroni.toml
-    "fd9dc9f3ac1f76c986c769d974026af9",  # postgres-drill.toml
-    "3a1e99e863b460973f343ab2949332e8",  # postgres.toml
-    "bb86bfc124d6dcbac8886a84925a1d3b",  # postgres_adapter.py
-    "70a89cf585e926c67c55a35ed85fcaa3",  # redis-cluster.toml
-    "b8337153a098f7cd03053ef5b36baa84",  # redis-drill.toml
-    "8cf5542ec8d92d15a69ed56288e29449",  # redis.toml
-    "6889466a88c549c3e39851261d4dc520",  # serf.toml
-    "7391a0268fb37a6a97800730f532a886",  # socket-raft.toml
-    "7bf939bde5bd73f36f4e423fb357d0a1",  # socket_raft.py
-    "764fbe8fdb0abc1763da8b3815d240b0",  # socket_raft_adapter.py
-)
 
 # The hashes of the files with each base name. Without directories, they can be compared between machines.
 Hashes = dict[str, list[str]]
@@ -90,7 +72,7 @@ def _hash_examples() -> tuple[str, ...]:
 
 def are_shipped(stored: Dependencies | None, hashes: Iterable[str]) -> bool:
     """Return whether these versions of a file all came with faultline, either now or when `stored` was recorded."""
-    return set(hashes) <= {*_FIRST_SHIPPED, *_hash_examples(), *(stored.shipped if stored else ())}
+    return set(hashes) <= {*_hash_examples(), *(stored.shipped if stored else ())}
 
 
 def list_params(file: ServerFile) -> dict[str, str]:

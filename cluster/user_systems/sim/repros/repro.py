@@ -1,8 +1,6 @@
 """Writes and reads the repro file of a user's program: a setup, what it found, and a recording of the run.
 
-Invariants:
-- Nothing in a repro is ever executed. The user names the program for every replay.
-- A field that an older format lacks has a default that leaves the older run unchanged.
+Invariant: nothing in a repro is ever executed. The user names the program for every replay.
 """
 
 import hashlib
@@ -25,9 +23,9 @@ from cluster.failure_story.diagnosis import Diagnosis
 from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.server_file.model import Server, ServerFile
 from cluster.server_file.passwords import MASK, list_spellings, mask_passwords
-from cluster.server_file.secret_references import has_reference, hide_secrets, is_hidden_form
+from cluster.server_file.secret_references import hide_secrets, is_hidden_form
 from cluster.server_file.tokens import find_tokens, mask_arguments, name_arguments
-from cluster.sim.repros.repro_format import RECORDING_BYTES_MAX, is_program_repro
+from cluster.sim.repros.repro_format import FORMAT, RECORDING_BYTES_MAX, StoredRepro, convert_document, parse_repro
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.traffic import (
     BODY_CHARS_MAX,
@@ -39,8 +37,6 @@ from cluster.telemetry.event_types.traffic import (
 from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor
-from cluster.text.documents import DocumentError, decode_json
-from cluster.text.plaintext import decode_text
 from cluster.user_systems.server_spec import load_servers
 from cluster.user_systems.sim.disk.machine import list_first
 from cluster.user_systems.sim.plan import SweepPlan, check_plan, narrow_plan
@@ -53,6 +49,7 @@ from cluster.user_systems.sim.repros.dependencies import (
     list_program_changes,
     list_system_changes,
 )
+from cluster.user_systems.sim.repros.migrations import migrate
 from cluster.user_systems.sim.repros.shared_values import VariableRedactor, hide_in_option, hide_in_pattern
 from cluster.user_systems.sim.repros.state_trimming import trim_states
 from cluster.user_systems.sim.run.launcher import Launcher
@@ -64,8 +61,6 @@ from cluster.user_systems.sim.servers.variants import apply_params
 from cluster.user_systems.sim.setup import ProgramSetup, check_setup
 from cluster.user_systems.targets import MessageNodes, kind_of
 
-_FORMAT = "faultline repro 9"
-_NEWEST_FORMAT = "faultline repro 15"
 _ITEMS_PER_FRAME = 64
 
 
@@ -101,7 +96,7 @@ class ProgramRepro(msgspec.Struct, frozen=True, kw_only=True):
         recording: The frames of the run's recording, compressed.
     """
 
-    format: str = _FORMAT
+    format: str = FORMAT
     program: ProgramIdentity
     imports: dict[str, str] | None = None
     dependencies: Dependencies | None = None
@@ -134,7 +129,7 @@ class Program(msgspec.Struct, frozen=True):
 
     def _hide_secrets(self, repro: ProgramRepro) -> ProgramRepro:
         secrets = self.launcher.kind.list_secrets()
-        repro = Redactor(secrets).redact(repro)  # a story can quote the script, and an older repro its command
+        repro = Redactor(secrets).redact(repro)  # a story can quote the script
         plan = replace(repro.plan, script=tuple(hide_secrets(line, secrets) for line in repro.plan.script))
         setup = replace(repro.setup, script=tuple(hide_secrets(line, secrets) for line in repro.setup.script))
         return replace(repro, plan=plan, setup=setup)
@@ -168,7 +163,7 @@ class Program(msgspec.Struct, frozen=True):
         if current.hash != stored.hash and not is_rebuilt:
             return "the program has changed"
         with suppress(ValueError):  # an edited command may not parse
-            arguments = runtime.list_arguments(mask_arguments(shlex.split(stored.command)))  # an older one is unmasked
+            arguments = runtime.list_arguments(shlex.split(stored.command))
             if _have_arguments_changed(arguments, runtime.list_arguments(shlex.split(current.command))):
                 return "the program's arguments have changed"
         before, after = repro.imports or {}, hash_imports(runtime, outcome)
@@ -311,7 +306,7 @@ def _mask_options(repro: ProgramRepro, program: Program) -> tuple[str, ...]:
 
 def list_stored_tokens(repro: ProgramRepro, program: Program) -> tuple[str, ...]:
     """Return the tokens that an older repro can contain. A report that quotes it must mask them."""
-    if repro.setup.masks_tokens or repro.dependencies is None:
+    if not repro.setup.has_tokens_in_shapes or repro.dependencies is None:
         return ()
     return list_spellings([*find_tokens(repro.dependencies.params.items()), *program.launcher.kind.list_tokens()])
 
@@ -436,21 +431,17 @@ def _encode_frames(items: Sequence[Event | HistoryLine]) -> bytes:
 
 
 def encode_program_repro(repro: ProgramRepro) -> bytes:
-    """Encode a repro in the current format, even if it was read from an older one."""
-    needs_newest = repro.setup.options.servers or repro.setup.numbers_repetitions or repro.setup.is_explored
-    has_secrets = MASK in repro.program.command or any(map(has_reference, repro.setup.script))
-    repro = replace(repro, format=_NEWEST_FORMAT if needs_newest or has_secrets else _FORMAT)
     return msgspec.json.format(msgspec.json.encode(repro), indent=2) + b"\n"
 
 
 def decode_program_repro(data: bytes, name: str) -> ProgramRepro | None:
     """Decode a repro, or return None if it is one of the built-in cluster. Raise `UsageError` if it is invalid."""
-    if not is_program_repro(data, name):
-        return None
-    try:
-        repro = decode_json(decode_text(data), ProgramRepro)
-    except DocumentError as error:
-        raise UsageError(f"{error.location(name)}: not a faultline repro file: {error.reason}") from error
+    stored = parse_repro(data, name)
+    return convert_program_repro(stored, name) if stored.is_of_program else None
+
+
+def convert_program_repro(stored: StoredRepro, name: str) -> ProgramRepro:
+    repro = convert_document(migrate(stored.document, stored.version), ProgramRepro, name)
     try:
         check_setup(repro.setup)
         check_plan(repro.plan)

@@ -126,7 +126,7 @@ class ServerEngine:
         self.states = self.cluster.states
         self._workload = self.cluster.workload
         self._workload.gateway.request_ids = itertools.count(1)  # by which shrinking finds a witness's operations
-        if not setup.rereads_missing:
+        if not setup.extends_final_checks:
             self._workload.skip_rereads()
         self._running: set[NodeId] = set()
         self._adapters: dict[NodeId, Program] = {}

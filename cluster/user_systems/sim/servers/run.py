@@ -228,9 +228,8 @@ class ServerRun(Run):
 
     def _run_final_reads(self) -> None:
         self._final_checks.read_all_data()
-        if self._setup.checks_recovery:
-            self._final_checks.check_reads()
-        if self._setup.checks_writes and not self._violated_us:
+        self._final_checks.check_reads()
+        if self._setup.extends_final_checks and not self._violated_us:
             self._final_checks.check_writes()
         if note := self._final_checks.unwritable_note:
             self._notes["unwritable"] = note

@@ -288,7 +288,6 @@ def test_saved_branch_replays_exactly(line: str) -> None:
     for said in ("to 0.8s", line, "save run.json"):
         debugger.execute(said)
     repro = decode_repro(files["run.json"], "run.json")
-    assert repro.format == "faultline repro 5"
     assert len(repro.setup.overrides) == 1
     outcome, same = replay(repro)
     assert same

@@ -41,7 +41,7 @@ def test_repro_round_trips() -> None:
         lambda text: text.replace("\n", "\r\n").encode(),
         lambda text: text.replace("\n", "\r").encode(),
         lambda text: gzip.compress(text.encode()),
-        lambda text: text.replace("faultline repro 5", "faultline\xa0repro 5 ").encode(),
+        lambda text: text.replace("faultline repro 15", "faultline\xa0repro 15 ").encode(),
     ],
 )
 def test_repro_tolerates_encodings_line_endings_and_gzip(

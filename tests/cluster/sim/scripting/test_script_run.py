@@ -133,7 +133,6 @@ def test_expectations_do_not_change_the_run() -> None:
 def test_repro_contains_the_script() -> None:
     outcome = run_script("at 1 crash leader\nat 1 expect leader within 50ms")
     repro = decode_repro(encode_repro(build_repro(outcome)), "file")
-    assert repro.format == "faultline repro 5"
     assert repro.setup.script == ("at 1.000000 crash leader", "at 1.000000 expect leader within 50ms")
     assert replay(repro)[1]
 

@@ -271,7 +271,7 @@ def _build_command(verb: str, node: NodeId, for_us: Micros, pattern: Pattern) ->
 def _list_request_secrets(file: ServerFile, setup: ProgramSetup) -> tuple[str, ...]:
     """Return what the decoders mask. An older repro's faults name the shapes that its own release has left."""
     kind = kind_of(file)
-    if setup.keeps_settings:
+    if setup.masked_in_shapes == "secrets":
         return add_parts(kind.list_secrets())
-    unmasked = () if setup.masks_tokens else kind.list_tokens()
+    unmasked = kind.list_tokens() if setup.has_tokens_in_shapes else ()
     return tuple(secret for secret in kind.list_private_values() if secret not in unmasked)

@@ -55,8 +55,7 @@ def test_import_counts_if_it_was_edited_or_replaced(current, expected, monkeypat
     assert is_changed("node.py", "node.py", imports={"v1/log.py": "old"}) is expected
 
 
-@pytest.mark.parametrize("stored", ["***", "heron42"])  # an older repro has the value
 @pytest.mark.parametrize("current", ["***", "dummy"])
-def test_another_secret_is_no_change(stored, current):
-    assert not is_changed(f"node.py --api-token={stored} -v", f"node.py --api-token={current} -v")
-    assert is_changed(f"node.py --api-token={stored} -v", f"node.py --api-token={current} -q")
+def test_another_secret_is_no_change(current):
+    assert not is_changed("node.py --api-token=*** -v", f"node.py --api-token={current} -v")
+    assert is_changed("node.py --api-token=*** -v", f"node.py --api-token={current} -q")

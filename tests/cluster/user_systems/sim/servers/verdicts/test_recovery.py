@@ -122,10 +122,6 @@ def test_new_adapter_cannot_hide_a_table_that_the_server_has_lost(tmp_path, at_s
     assert [finding.check for finding in run(tmp_path / "db.toml", CRASH).findings] == [check]
 
 
-def test_older_repro_stays_vacuous(tmp_path):
-    assert run(write_file(tmp_path, DEAD), CRASH, checks_recovery=False, checks_writes=False).verdict == "vacuous"
-
-
 def test_shrinking_keeps_the_fault_although_reads_of_missing_keys_always_fail(tmp_path):
     path = write_file(tmp_path, "(restarted() or f == 'read' and key not in data) and dict(code=11)")
     with open_sweep(path, for_s=3, rate=10, faults="none") as (launcher, plan):
@@ -174,7 +170,7 @@ def test_late_or_unique_writes_pass(tmp_path, override):
 def test_refused_writes_with_an_excuse_keep_their_verdict(tmp_path, line, excuse):
     path = write_file(tmp_path, READ_ONLY)
     outcome = run(path, line, CRASH)
-    assert outcome.verdict == run(path, line, CRASH, checks_writes=False).verdict == "pass"
+    assert outcome.verdict == "pass"
     assert outcome.notes["unwritable"].endswith(f"may refuse them after {excuse}")
 
 
@@ -186,4 +182,4 @@ def test_writes_are_not_required_of_a_standby_whose_leader_has_no_client(tmp_pat
 
 
 def test_older_repro_does_not_probe_writes(tmp_path):
-    assert run(write_file(tmp_path, READ_ONLY), CRASH, checks_writes=False).verdict == "pass"
+    assert run(write_file(tmp_path, READ_ONLY), CRASH, extends_final_checks=False).verdict == "pass"
