@@ -4,6 +4,7 @@ import base64
 import json
 import re
 import shlex
+import shutil
 import zlib
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from faultline import SyncLab
 from tests.e2e.cli_process import faultline
 from tests.marks import slow_except
 from tests.programs import needs
+from tests.released.samples import ELEVENTH
 
 pytestmark = pytest.mark.exhaustive
 
@@ -294,3 +296,15 @@ def test_page_of_a_real_time_run_has_no_settings(runtime):
     page = Path("out/run.html").read_text()
     assert "billing ***/*** through ***" in page
     assert_no_settings("run.html")
+
+
+def test_suggested_commands_quote_a_masked_argument(runtime, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("BILLING_API_TOKEN", "egret42")
+    shutil.copy(ELEVENTH / "relay.py", tmp_path)
+    node = ("--", "relay.py", "--api-token=heron42")
+    report = faultline(runtime, "sim", "-w", "broadcast", "--no-shrink", *node).stdout
+    assert "-- relay.py '--api-token=***'" in report
+    (repro,) = tmp_path.glob("repro-*.json")
+    saved = faultline(runtime, "debug", repro.name, "--do=save copy.json", *node).stdout
+    assert "sim --repro copy.json -- relay.py '--api-token=***'\n" in saved

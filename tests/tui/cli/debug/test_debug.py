@@ -273,3 +273,14 @@ def test_svg_export_of_a_large_cluster_shows_the_voters(tmp_path: Path) -> None:
     assert run(["debug", "4", "--calm", "-n", "12", "--steps", "1500", "--do", f"export svg {file}"]) == 0
     heading, *_ = ET.parse(file).getroot().findall("{http://www.w3.org/2000/svg}g")
     assert re.findall(r"n\d+", "".join(text.text or "" for text in heading)) == ["n1", "n2", "n3", "n4", "n5"]
+
+
+@pytest.mark.parametrize("command", ["export mermaid {}", "export html {} from 1 to 2", "save {}"])
+def test_foreign_file_is_refused_before_any_command_runs(command, tmp_path, capsys):
+    notes = tmp_path / "notes.md"
+    notes.write_text("mine")
+    assert run([*CALM, "--do", "step", "--do", command.format(notes)]) == 2
+    printed = capsys.readouterr()
+    assert printed.out == ""
+    assert "is not faultline's" in " ".join(printed.err.split())
+    assert notes.read_text() == "mine"
