@@ -36,9 +36,9 @@ from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor
 from cluster.user_systems.sim.messages.run import MessageRun
 from cluster.user_systems.sim.messages.watched_roles import WatchedRoles
-from cluster.user_systems.sim.repros.shared_values import restore_setup
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import Output, ProgramOutcome, RunListener, TurnWatcher
+from cluster.user_systems.sim.run.shared_values import restore_setup
 from cluster.user_systems.sim.runtimes.turns import NodeRefused
 from cluster.user_systems.sim.servers.variants import apply_params
 from cluster.user_systems.sim.setup import ProgramSetup

@@ -14,7 +14,7 @@ from cluster.text.output_files import check_output, require_writable, save_outpu
 from cluster.text.output_marks import LOG_HEADER, OutputKind
 from cluster.user_systems.app_cells.runs import Run, Runner
 from cluster.user_systems.app_cells.table import Failure, Table
-from cluster.user_systems.sim.repros.shared_values import VariableRedactor
+from cluster.user_systems.sim.run.shared_values import VariableRedactor
 from cluster.user_systems.targets import kind_of
 from tui.browser.run_page.page import Page
 from tui.browser.run_page.timeline import Timeline

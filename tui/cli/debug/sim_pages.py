@@ -14,8 +14,8 @@ from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.output_files import save_output
 from cluster.user_systems.sim.driver import record_into
 from cluster.user_systems.sim.repros.repro import Program
-from cluster.user_systems.sim.repros.shared_values import VariableRedactor
 from cluster.user_systems.sim.run.outcome import ProgramOutcome
+from cluster.user_systems.sim.run.shared_values import VariableRedactor
 from cluster.user_systems.sim.search.report import ProgramReport
 from cluster.user_systems.sim.setup import ProgramSetup, parse_lines
 from tui.cli.debug.sim_single_run import run_with_progress

@@ -43,9 +43,9 @@ from cluster.user_systems.sim.debugger.source import UNAVAILABLE, Console, Sourc
 from cluster.user_systems.sim.debugger.stops import Stop, find_stop, find_stop_at
 from cluster.user_systems.sim.driver import record_into, run_program
 from cluster.user_systems.sim.repros.repro import Program, ProgramRepro
-from cluster.user_systems.sim.repros.shared_values import VariableRedactor
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import Output
+from cluster.user_systems.sim.run.shared_values import VariableRedactor
 from cluster.user_systems.sim.search.changes import RunChanges
 from cluster.user_systems.sim.setup import MessageOverride, ProgramSetup, explain_unsupported
 

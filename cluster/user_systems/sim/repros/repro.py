@@ -50,10 +50,10 @@ from cluster.user_systems.sim.repros.dependencies import (
     list_system_changes,
 )
 from cluster.user_systems.sim.repros.migrations import migrate
-from cluster.user_systems.sim.repros.shared_values import VariableRedactor, hide_in_option, hide_in_pattern
 from cluster.user_systems.sim.repros.state_trimming import trim_states
 from cluster.user_systems.sim.run.launcher import Launcher
 from cluster.user_systems.sim.run.outcome import Finding, ProgramOutcome
+from cluster.user_systems.sim.run.shared_values import VariableRedactor, hide_in_option, hide_in_pattern
 from cluster.user_systems.sim.run.signature import Signature
 from cluster.user_systems.sim.runtimes.base import Runtime
 from cluster.user_systems.sim.servers.files import SERVER_SEEDS, outline_servers

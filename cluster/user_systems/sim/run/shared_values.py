@@ -27,7 +27,7 @@ from cluster.telemetry.redaction import Redactor
 from cluster.user_systems.sim.setup import ProgramSetup
 
 # The other words of a script line must still parse, and a value can equal one, such as `500ms`.
-_PATTERN = re.compile(r'(?<= after ")[^"]*')
+_PATTERN = re.compile(r'(?<= after ")[^"]*')  # allow(prose): the syntax of a script line
 # The fields that can quote a request or a program's output, besides those that `Redactor` masks in any run.
 _QUOTING_FIELDS = {"condition", "event", "head", "operation", "point", "tail"}
 
