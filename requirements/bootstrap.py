@@ -7,8 +7,7 @@ Invariants:
 - One build runs at a time. The lock is held while any installer runs, even one orphaned by a killed start.
 - A marker file is written first and removed last, so an incomplete environment is detected and rebuilt.
 - Only an environment that this module has created is ever removed.
-- A failure prints one line and exits with code 4.
-- An optional package (for incidents or speed) without a wheel is skipped and reported once. A required one is an error.
+- A failure prints the installer's own error, if there is one, and then one line. It exits with code 4.
 """
 
 import errno
@@ -19,30 +18,25 @@ import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
-from typing import IO
 
 if __name__ == "__main__":  # run by path with -I, so the checkout is not on the import path
     sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from requirements.installers import (
+    CHECKOUT,
     DEBIAN_HINT,
-    Diagnosis,
-    Installer,
+    BootstrapError,
     command_succeeds,
-    diagnose,
     find_installers,
-    follow_pip,
     installer_environ,
-    last_line,
     log_status,
-    show_progress,
 )
-from requirements.locked import CHECKOUT, BootstrapError, count_requirements, group_requirements
 
 EXIT_ENVIRONMENT = 4
 EXIT_INTERRUPTED = 130
+_INSTALL_GUIDE = "docs/guides/install.md#common-problems"
 # The entry points of a lab with a dashboard. Importing them compiles everything that the first start needs.
 STARTUP_MODULES = (
     "tui.cli.lab.live",
@@ -73,18 +67,9 @@ class Environment:
         return self.venv / "faultline-unfinished"
 
     @property
-    def log(self) -> Path:
-        return self.venv / "faultline-install.log"
-
-    @property
     def made_with(self) -> Path:
         """The file that records the requested FAULTLINE_PYTHON. It is blank if none was requested."""
         return self.venv / "faultline-python.txt"
-
-    @property
-    def left_out(self) -> Path:
-        """The file that lists the skipped packages, one per line. It exists only if there are any."""
-        return self.venv / "faultline-left-out.txt"
 
     def stamp(self, kind: str) -> Path:
         return self.venv / f"faultline-{kind}.txt"
@@ -174,82 +159,30 @@ def create(env: Environment) -> None:
         [base, "-I", "-m", "venv", "--without-pip", env.venv], capture_output=True, text=True, check=False, env=clean
     )
     if done.returncode != 0:
-        reason = last_line(done.stderr)
+        reason = done.stderr.strip().rpartition("\n")[2]
         if f"[Errno {errno.ENOSPC}]" in reason:
-            raise BootstrapError(f"cannot prepare {env.venv}: {diagnose(reason).message}")
+            raise BootstrapError(f"cannot prepare {env.venv}: the disk is full; free about 150 MB and try again")
         raise BootstrapError(
             f"{base} cannot create a virtual environment ({reason}); install the venv module {DEBIAN_HINT}"
         )
 
 
-def install(env: Environment, lock: int) -> list[str]:
-    """Install the requirements with the first installer that succeeds. Return the optional packages it skipped."""
-    failed = Diagnosis("no package installer found")
-    with env.log.open("w+", encoding="utf-8", errors="replace") as log:
-        for installer in find_installers(env.python, env.venv):
-            work = InstallAttempt(env, installer, log, lock)
-            outcome = work.install_all()
-            if isinstance(outcome, Diagnosis) and outcome.is_missing_wheel:
-                outcome = work.install_by_group()
-            if not isinstance(outcome, Diagnosis):
-                return outcome
-            failed = outcome
-    if failed.is_harmless:
-        env.unfinished.unlink()
-    raise BootstrapError(f"{failed.message} (details: {env.log})")
-
-
-@dataclass(frozen=True)
-class InstallAttempt:
-    """An attempt to fill an environment with one installer. It gives the skipped packages, or a `Diagnosis`."""
-
-    env: Environment
-    installer: Installer
-    log: IO[str]
-    lock: int
-
-    def install_all(self) -> list[str] | Diagnosis:
-        return self.run_installer(self.env.requirements) or []
-
-    def install_by_group(self) -> list[str] | Diagnosis:
-        """Install the required packages, then each optional one separately, skipping those without a wheel."""
-        left_out: list[str] = []
-        listed = self.env.venv / "faultline-part.txt"
-        lock_text = (CHECKOUT / "uv.lock").read_text(encoding="utf-8")
-        for part in group_requirements(self.env.kind, self.env.requirements.read_text(encoding="utf-8"), lock_text):
-            listed.write_text(part.requirements, encoding="utf-8")
-            failed = self.run_installer(listed)
-            if failed and not (part.name and failed.is_missing_wheel):
-                return replace(failed, is_harmless=False)  # other parts may be installed by now
-            if failed:
-                left_out.append(part.name)
-        listed.unlink()
-        return left_out
-
-    def run_installer(self, requirements: Path) -> Diagnosis | None:
-        """Run the installer on a requirements file. Return None on success, otherwise the diagnosis."""
-        command = [*self.installer.command, "-r", str(requirements)]
-        self.log.write(f"$ {' '.join(command)}\n")
-        self.log.flush()
-        began = self.log.tell()
-        # The installer inherits the lock, so the lock stays held even if this process is killed.
-        with subprocess.Popen(
-            command,
+def install(env: Environment, lock: int) -> None:
+    """Install the requirements with the first installer that succeeds. uv can fail because it ignores `pip.conf`."""
+    for installer in find_installers(env.python, env.venv):
+        done = subprocess.run(
+            [*installer.command, "-r", env.requirements],
             stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=self.log,
+            stdout=subprocess.DEVNULL,
             cwd=CHECKOUT,
-            env=self.installer.environ,
-            pass_fds=[self.lock],
-        ) as process:
-            try:
-                follow_pip(process.stdout or (), count_requirements(requirements.read_text(encoding="utf-8")))
-            except BaseException:
-                process.kill()
-                raise
-        self.log.seek(began)
-        output = self.log.read()
-        return diagnose(output) if process.returncode != 0 else None
+            env=installer.environ,
+            pass_fds=[lock],  # the lock then stays held even if this process is killed
+            check=False,
+        )
+        if done.returncode == 0:
+            return
+        log_status(f"{installer.name} failed with exit code {done.returncode}")
+    raise BootstrapError(f"cannot install the dependencies; see the error above, and {_INSTALL_GUIDE}")
 
 
 @contextmanager
@@ -271,14 +204,12 @@ def precompile_bytecode(env: Environment) -> Iterator[None]:
     compiler = begin("-m", "compileall", "-q", "cluster", "scenarios", "tui")
     try:
         yield
-        show_progress("  compiling")
         begin("-c", f"import {', '.join(STARTUP_MODULES)}").wait()
     except BaseException:
         compiler.kill()
         raise
     finally:
         compiler.wait()
-        show_progress("")
 
 
 def prepare(env: Environment, requested_python: str) -> None:
@@ -287,18 +218,19 @@ def prepare(env: Environment, requested_python: str) -> None:
         if is_ready(env, requested_python):
             return  # a concurrent start has built it
         log_status(f"installing the dependencies into {display_path(env.venv)} ...")
-        show_progress("  running the installer")
-        if not is_usable(env, requested_python):
+        is_update = is_usable(env, requested_python)
+        if not is_update:
             remove(env)
             create(env)
         env.unfinished.touch()
-        with precompile_bytecode(env):
-            left_out = install(env, lock)
-        env.left_out.unlink(missing_ok=True)
-        if left_out:
-            env.left_out.write_text("".join(f"{name}\n" for name in left_out), encoding="utf-8")
-            names = ", ".join(left_out)
-            log_status(f"skipped {names}: uv.lock has no wheel for this platform (see ./faultline doctor)")
+        try:
+            with precompile_bytecode(env):
+                install(env, lock)
+        except BootstrapError:
+            # Installers download everything before they change anything, so an offline user keeps what worked.
+            if is_update:
+                env.unfinished.unlink()
+            raise
         env.made_with.write_text(f"{requested_python}\n")
         # The development requirements include the runtime requirements.
         for kind in ("runtime", "dev") if env.kind == "dev" else (env.kind,):

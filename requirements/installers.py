@@ -1,4 +1,4 @@
-"""Finds and configures the package installers (uv and pip), and diagnoses their failures.
+"""Finds and configures the package installers (uv and pip).
 
 Invariants:
 - Only the user's index and network settings apply. Settings that change which packages are installed, or where, are
@@ -14,15 +14,15 @@ import shutil
 import ssl
 import subprocess
 import sys
+import tomllib
 import urllib.error
 import urllib.parse
 import urllib.request
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
-from requirements.locked import CHECKOUT, BootstrapError, locked_pip, write_locked_index
-
+CHECKOUT = Path(__file__).resolve().parent.parent
 DOWNLOAD_TIMEOUT_S = 60
 PIP_WHEEL_BYTES_MAX = 16 * 2**20
 
@@ -66,41 +66,8 @@ _UV_DROPPED = frozenset(
 DEBIAN_HINT = "(Debian, Ubuntu: apt-get install python3-venv)"
 
 
-@dataclass(frozen=True)
-class Diagnosis:
-    """Why an installer failed.
-
-    Attributes:
-        message: The one-line message for the user.
-        is_harmless: The environment is unchanged, because installers download everything before they install.
-        is_missing_wheel: A package has no locked wheel for this Python and platform.
-    """
-
-    message: str
-    is_harmless: bool = False
-    is_missing_wheel: bool = False
-
-
-# Patterns in the installer's output. The first match wins.
-_DIAGNOSES = (
-    (
-        # Also matches a wheel that was published after the lock was made, such as one for a newer Python.
-        r"do not match the hashes|hash mismatch",
-        Diagnosis("a downloaded file does not match its locked hash; check your mirror or proxy", True, True),
-    ),
-    (r"no space left", Diagnosis("the disk is full; free about 150 MB and try again")),
-    (
-        r"failed to establish|connection|timed? ?out|unreachable|network|dns error|proxy|certificate"
-        r"|error sending request",
-        Diagnosis(
-            "the package index cannot be reached; connect to the internet, or set PIP_INDEX_URL to a mirror", True
-        ),
-    ),
-    (
-        r"no matching distribution|no wheels|no usable wheels|no compatible|was not found in the",
-        Diagnosis("{package} has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.15", True, True),
-    ),
-)
+class BootstrapError(Exception):
+    """The environment cannot be built. The message is one line with the cause and the remedy."""
 
 
 @dataclass(frozen=True)
@@ -113,46 +80,20 @@ class Installer:
 
 
 def log_status(line: str) -> None:
-    show_progress("")
     sys.stderr.write(f"faultline: {line}\n")
     sys.stderr.flush()
 
 
-def show_progress(text: str) -> None:
-    """Replace the progress line on a terminal. An empty text erases it."""
-    if sys.stderr.isatty() and os.environ.get("TERM") != "dumb":
-        sys.stderr.write(f"\r\x1b[K{text}")
-        sys.stderr.flush()
-
-
-def follow_pip(output: Iterable[bytes], total: int) -> None:
-    """Show the progress that pip reports for `total` requirements."""
-    count = 0
-    for line in output:
-        if line.startswith((b"Collecting ", b"Processing ", b"Ignoring ", b"Requirement already")):
-            count += 1
-            show_progress(f"  downloading package {count} of {total}")
-        elif line.startswith(b"Installing "):
-            show_progress("  installing the packages")
-
-
 def find_installers(python: Path, folder: Path) -> Iterator[Installer]:
     """Yield the installers for the environment of `python`, fastest first. They may need files in `folder`."""
-    locked = ("--no-deps", "--require-hashes", "--only-binary", ":all:")
+    locked = ("--quiet", "--no-deps", "--require-hashes", "--only-binary", ":all:")
     environ = installer_environ(os.environ)
     uv = shutil.which("uv")
     if uv and command_succeeds([uv, "--version"]):
-        yield Installer("uv", (uv, "pip", "install", "--quiet", "--python", str(python), *locked), environ)
+        yield Installer("uv", (uv, "pip", "install", "--python", str(python), *locked), environ)
     pip = pip_command(python, folder)
     command = (*pip, "install", "--no-compile", "--disable-pip-version-check", "--no-input", *locked)
-    environ = environ | pip_settings(pip)
-    if not environ.keys() & {"PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_NO_INDEX"}:
-        # pip spends most of its time on PyPI's lists of every file ever released: 16,000 for aiohttp and yarl alone.
-        index = folder / "faultline-index"
-        shutil.rmtree(index, ignore_errors=True)
-        write_locked_index((CHECKOUT / "uv.lock").read_text(encoding="utf-8"), index)
-        yield Installer("pip", (*command, "--index-url", index.absolute().as_uri()), environ)
-    yield Installer("pip", command, environ)
+    yield Installer("pip", command, environ | pip_settings(pip))
 
 
 def installer_environ(environ: Mapping[str, str]) -> dict[str, str]:
@@ -218,7 +159,7 @@ def pip_command(python: Path, folder: Path) -> list[str]:
 
 def fetch_pip(folder: Path) -> Path:
     """Download pip's wheel, verify its locked hash and return its path. Python can run the wheel as a zip file."""
-    url, sha256 = locked_pip((CHECKOUT / "uv.lock").read_text())
+    url, sha256 = locked_pip()
     name = url.rsplit("/", 1)[1]
     reasons = []
     for source in wheel_sources(url, name, os.environ.get("PIP_INDEX_URL", "")):
@@ -236,6 +177,16 @@ def fetch_pip(folder: Path) -> Path:
         f"this Python has no pip, and downloading it failed ({reasons[-1]}); "
         f"check your connection, or install pip {DEBIAN_HINT}"
     )
+
+
+def locked_pip() -> tuple[str, str]:
+    """Return the URL and the hex SHA-256 of pip's wheel in `uv.lock`."""
+    lock = tomllib.loads((CHECKOUT / "uv.lock").read_text(encoding="utf-8"))
+    for package in lock["package"]:
+        if package["name"] == "pip":
+            wheel = package["wheels"][0]
+            return wheel["url"], wheel["hash"].removeprefix("sha256:")
+    raise BootstrapError(f"this Python has no pip, and uv.lock does not list it; install pip {DEBIAN_HINT}")
 
 
 def wheel_sources(url: str, name: str, index: str) -> Iterator[str]:
@@ -263,24 +214,3 @@ def download(url: str) -> bytes:
     if len(body) > PIP_WHEEL_BYTES_MAX:
         raise ValueError(f"the download from {url} exceeds {PIP_WHEEL_BYTES_MAX} bytes")
     return body
-
-
-# ---- diagnosing failures ---------------------------------------------------------------------------------------------
-
-
-def diagnose(output: str) -> Diagnosis:
-    """Classify the output of a failed installer."""
-    # Skip the logged command lines, whose paths could match a pattern by accident.
-    text = "\n".join(line for line in output.splitlines() if not line.startswith("$ "))
-    for pattern, diagnosis in _DIAGNOSES:
-        if re.search(pattern, text, re.IGNORECASE):
-            package = re.search(r"(?:found for|because) ([\w.-]+)==", text, re.IGNORECASE)
-            return replace(
-                diagnosis, message=diagnosis.message.format(package=package[1] if package else "a locked package")
-            )
-    return Diagnosis(f"the packages could not be installed: {last_line(text)}")
-
-
-def last_line(text: str) -> str:
-    lines = text.strip().splitlines()
-    return lines[-1].strip() if lines else "no error message"

@@ -5,7 +5,6 @@ import os
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -117,21 +116,24 @@ def test_environment_of_another_interpreter_is_not_usable(env: Environment, monk
     assert not bootstrap.is_usable(env, "python3.13")
 
 
-@pytest.mark.parametrize(
-    ("reason", "is_repaired"), [("Connection refused", False), ("No space left on device", True), ("???", True)]
-)
-def test_failed_build_prints_one_error_and_is_marked_unfinished_unless_offline(
-    env: Environment,
-    monkeypatch: pytest.MonkeyPatch,
-    capsys: pytest.CaptureFixture[str],
-    reason: str,
-    is_repaired: bool,
-) -> None:
-    fake_installer(monkeypatch, f"raise SystemExit({reason!r})")
+def test_failed_build_shows_the_installers_error_and_stays_unfinished(env, monkeypatch, capfd):
+    fake_installer(monkeypatch, "print('Collecting'); raise SystemExit('No matching distribution')")
     assert run(env) == bootstrap.EXIT_ENVIRONMENT
-    assert not bootstrap.is_ready(env, "")
-    assert env.unfinished.exists() == is_repaired
-    assert len(capsys.readouterr().err.splitlines()) == 2  # the progress line and the error
+    assert env.unfinished.exists()
+    out, err = capfd.readouterr()
+    assert out == ""
+    assert "No matching distribution" in err
+    assert "cannot install the dependencies" in err.splitlines()[-1]
+
+
+def test_failed_update_keeps_the_environment_that_worked(env, monkeypatch):
+    fake_installer(monkeypatch, "")
+    run(env)
+    fake_installer(monkeypatch, "raise SystemExit('Connection refused')")
+    dev = Environment("dev", env.venv)
+    assert run(dev) == bootstrap.EXIT_ENVIRONMENT
+    assert not bootstrap.is_ready(dev, "")
+    assert bootstrap.is_ready(env, "")
 
 
 def test_falls_back_to_second_installer(env: Environment, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -158,108 +160,6 @@ def test_unwritable_venv_path_is_reported(checkout: Path, capsys: pytest.Capture
     (checkout / "file").touch()
     assert run(Environment("runtime", checkout / "file" / "venv")) == bootstrap.EXIT_ENVIRONMENT
     assert "set FAULTLINE_VENV" in capsys.readouterr().err
-
-
-# --------------------------------------------------------------------------------------------- where a wheel is missing
-
-LOCK = """
-[[package]]
-name = "faultline"
-dependencies = [{ name = "screen" }]
-[package.optional-dependencies]
-incidents = [{ name = "server" }, { name = "client" }]
-[package.dev-dependencies]
-dev = [{ name = "tester" }]
-
-[[package]]
-name = "screen"
-dependencies = [{ name = "colours" }]
-
-[[package]]
-name = "colours"
-
-[[package]]
-name = "client"
-
-[[package]]
-name = "tester"
-
-[[package]]
-name = "server"
-dependencies = [{ name = "crypto", extra = ["fast"] }, { name = "colours" }]
-
-[[package]]
-name = "crypto"
-[package.optional-dependencies]
-fast = [{ name = "native" }]
-
-[[package]]
-name = "native"
-"""
-REQUIREMENTS = "# exported\n" + "".join(
-    f"{name}==1.0 \\\n    --hash=sha256:{name}1 \\\n    --hash=sha256:{name}2\n    # via it\n"
-    for name in ("client", "colours", "crypto", "native", "screen", "server")
-)
-# Appends the requested packages to a file, all or nothing. It has no wheel for the package in its first argument.
-PARTIAL_INSTALLER = """
-import pathlib, re, sys
-missing, place, asked = sys.argv[1], pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[-1]).read_text()
-if re.search(f"^{missing}==", asked, re.MULTILINE):
-    sys.exit(f"ERROR: No matching distribution found for {missing}==1.0")
-place.open("a").write(" ".join(re.findall("^([a-z]+)==", asked, re.MULTILINE)) + "|")
-"""
-
-
-@pytest.fixture
-def without_wheel(env: Environment, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Callable[[str], Path]:
-    """Return a function that fakes an installer without a wheel for one package, and returns its install log."""
-    env.requirements.write_text(REQUIREMENTS)
-    (env.requirements.parents[1] / "uv.lock").write_text(LOCK)
-
-    def install_without(missing: str) -> Path:
-        fake = Installer(
-            "fake", (sys.executable, "-c", PARTIAL_INSTALLER, missing, str(tmp_path / "installed")), os.environ
-        )
-        monkeypatch.setattr(bootstrap, "find_installers", lambda _python, _folder: iter([fake]))
-        return tmp_path / "installed"
-
-    return install_without
-
-
-def test_optional_package_without_wheel_is_skipped_and_reported_once(
-    env: Environment, without_wheel: Callable[[str], Path], capsys: pytest.CaptureFixture[str]
-) -> None:
-    installed = without_wheel("native")  # an indirect dependency of the server
-    assert run(env) == 0
-    assert installed.read_text() == "colours screen|client|"
-    assert env.left_out.read_text() == "server\n"
-    assert "skipped server: uv.lock has no wheel" in capsys.readouterr().err.splitlines()[-1]
-    assert bootstrap.is_ready(env, "")
-    assert run(env) == 0
-    assert capsys.readouterr().err == ""
-
-
-def test_required_package_without_wheel_fails_the_build(
-    env: Environment, without_wheel: Callable[[str], Path], capsys: pytest.CaptureFixture[str]
-) -> None:
-    installed = without_wheel("colours")
-    assert run(env) == bootstrap.EXIT_ENVIRONMENT
-    assert (
-        "colours has no wheel for this Python and platform; try FAULTLINE_PYTHON=python3.15" in capsys.readouterr().err
-    )
-    assert not installed.exists()
-    assert not bootstrap.is_ready(env, "")
-
-
-def test_skipped_package_is_retried_when_requirements_change(
-    env: Environment, without_wheel: Callable[[str], Path]
-) -> None:
-    without_wheel("native")
-    assert run(env) == 0
-    without_wheel("nothing")
-    env.requirements.write_text(REQUIREMENTS + "# newer\n")
-    assert run(env) == 0
-    assert not env.left_out.exists()
 
 
 # ------------------------------------------------------------------------------------------------------------- the lock

@@ -1,9 +1,8 @@
-"""Installer selection, settings and diagnosis, and the pip download. Uses no network except loopback."""
+"""Installer selection and settings, and the pip download. Uses no network except loopback."""
 
 import hashlib
 import http.server
 import os
-import re
 import socket
 import sys
 import threading
@@ -13,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from requirements import installers
-from requirements.locked import BootstrapError
+from requirements.installers import BootstrapError
 
 pytestmark = pytest.mark.exhaustive
 
@@ -50,31 +49,6 @@ def test_every_installer_checks_hashes_and_builds_nothing(tmp_path: Path, monkey
     monkeypatch.setattr(installers, "pip_settings", lambda _pip: {})
     for installer in installers.find_installers(VENV / "bin/python", tmp_path):
         assert {"--require-hashes", "--only-binary"} <= set(installer.command)
-
-
-@pytest.mark.parametrize("setting", ["PIP_CERT", "PIP_INDEX_URL", "PIP_EXTRA_INDEX_URL", "PIP_NO_INDEX"])
-def test_locked_index_is_tried_first_unless_the_user_has_an_index(
-    checkout: Path, monkeypatch: pytest.MonkeyPatch, setting: str
-) -> None:
-    urls = [f"https://files.invalid/six-{version}-py3-none-any.whl" for version in (1, 2)]
-    lock = "".join(f'[[package]]\nname = "six"\nwheels = [{{ url = "{url}" }}]\n' for url in urls)
-    (checkout / "uv.lock").write_text(lock)
-    monkeypatch.setattr(installers, "command_succeeds", lambda command: "pip" in command)
-    monkeypatch.setattr(installers, "pip_settings", lambda _pip: {setting: "1"})
-    found = ["--index-url" in each.command for each in installers.find_installers(VENV / "bin/python", checkout)]
-    if setting == "PIP_CERT":
-        assert found == [True, False]
-        assert re.findall('href="(.*?)"', (checkout / "faultline-index/six/index.html").read_text()) == urls
-    else:
-        assert found == [False]
-
-
-def test_progress_counts_each_requirement_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    shown: list[str] = []
-    monkeypatch.setattr(installers, "show_progress", lambda text: shown.append(text.strip()))
-    output = [b"Ignoring colorama: markers", b"Collecting six==1", b"  Downloading six", b"Installing collected"]
-    installers.follow_pip(output, 2)
-    assert shown == ["downloading package 1 of 2", "downloading package 2 of 2", "installing the packages"]
 
 
 @pytest.mark.parametrize("where", ["file", "environment"])
@@ -138,27 +112,6 @@ def test_pip_command_falls_back_to_ensurepip_then_download(
     )
     monkeypatch.setattr(installers, "fetch_pip", lambda folder: folder / "wheel")
     assert installers.pip_command(VENV / "bin/python", VENV) == [part.format(venv=VENV) for part in chosen]
-
-
-@pytest.mark.parametrize(
-    ("output", "words"),
-    [
-        ("ERROR: THESE PACKAGES DO NOT MATCH THE HASHES FROM THE REQUIREMENTS FILE", "locked hash"),
-        ("× Failed to download\n╰─▶ dns error: failed to lookup address", "index cannot be reached"),
-        ("ERROR: No matching distribution found for msgspec==0.22.0", "msgspec has no wheel for this Python"),
-        (
-            "cause: Because psutil==7.2.2 has no usable wheels and you require psutil==7.2.2, we can",
-            "psutil has no wheel for this Python",
-        ),
-        ("OSError: [Errno 28] No space left on device", "disk is full"),
-        ("$ pip --proxy network\nsomething odd", "could not be installed: something odd"),
-        ("", "no error message"),
-    ],
-)
-def test_installer_output_is_summarized_in_one_line(output: str, words: str) -> None:
-    line = installers.diagnose(output).message
-    assert words in line
-    assert "\n" not in line
 
 
 # ---- downloading pip -------------------------------------------------------------------------------------------------

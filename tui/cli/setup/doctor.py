@@ -329,18 +329,9 @@ def _check_packages(label: str, names: tuple[str, ...], purpose: str) -> Finding
     """Check that the given packages of the 'incidents' extra are installed."""
     missing = [name for name in names if importlib.util.find_spec(name) is None]
     if missing:
-        detail = f"{' and '.join(missing)} not installed{_describe_missing_wheel(missing)}"
+        detail = f"{' and '.join(missing)} not installed"
         return Finding(label, "note", detail, f"{purpose}: {extras.install_command('incidents', *missing)}")
     return Finding(label, "ok", ", ".join(f"{name} {importlib.metadata.version(name)}" for name in names))
-
-
-def _describe_missing_wheel(names: list[str]) -> str:
-    """Return a note if `requirements/bootstrap.py` skipped one of the packages for lack of a wheel, or ""."""
-    try:
-        left_out = (Path(sys.prefix) / "faultline-left-out.txt").read_text(encoding="utf-8").split()
-    except OSError:
-        return ""
-    return " (the lock file has no wheel for this platform)" if set(names) & set(left_out) else ""
 
 
 CHECKS: tuple[Callable[[], Finding], ...] = (

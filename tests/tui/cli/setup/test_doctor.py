@@ -2,7 +2,6 @@
 
 import os
 import resource
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
@@ -26,16 +25,10 @@ def test_a_checkout_is_named() -> None:
     assert doctor._check_installation().detail == f"{__version__}, checkout at {ROOT}"
 
 
-@pytest.mark.parametrize("was_left_out", [False, True])
-def test_a_missing_package_comes_with_its_command(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, was_left_out: bool
-) -> None:
-    monkeypatch.setattr(sys, "prefix", str(tmp_path))
-    if was_left_out:
-        (tmp_path / "faultline-left-out.txt").write_text("nosuch\n")
+def test_a_missing_package_comes_with_its_command() -> None:
     found = doctor._check_packages("mqtt", ("nosuch",), "a role")
     assert found.state == "note"
-    assert found.detail == "nosuch not installed" + " (the lock file has no wheel for this platform)" * was_left_out
+    assert found.detail == "nosuch not installed"
     assert found.remedy == f"a role: {extras.install_command('incidents', 'nosuch')}"
 
 
