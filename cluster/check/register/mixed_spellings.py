@@ -1,6 +1,6 @@
 """Rejects histories that represent (spell) one key or value in two ways, before linearizability is checked.
 
-For example, a client writes 1 and reads "1", or clients differ in whitespace, Unicode normalization or code page. The
+For example, a client writes 1 and reads "1", or clients differ in whitespace or Unicode normalization. The
 checker would treat the spellings as different, and report a false violation or split one key in two.
 
 Exception: if clients wrote both spellings of a value, they are two distinct values. Letter case is significant: reading
@@ -78,13 +78,8 @@ def _visible_text(text: str) -> str:
 
 
 def _canonical_value(value: str) -> str | Decimal:
-    """Return a form shared by all spellings, such as `1234`, `"1,234"` and `0x4d2`, or text and its mojibake."""
-    text = _unescape(value)
-    for code_page in () if text.isascii() else ("cp1252", "latin-1"):
-        with suppress(UnicodeError):
-            text = text.encode(code_page).decode()
-            break
-    text = _visible_text(normalize("NFKC", text))
+    """Return a form shared by all spellings, such as `1234`, `"1,234"` and `0x4d2`."""
+    text = _visible_text(normalize("NFKC", _unescape(value)))
     if _NUMBER.fullmatch(text):
         with suppress(ValueError, InvalidOperation):
             plain = _THOUSANDS_SEPARATOR.sub("", text).replace(",", ".")

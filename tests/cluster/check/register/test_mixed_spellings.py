@@ -46,8 +46,6 @@ def test_stringified_numbers_are_not_a_violation(wrote: str, returned: str) -> N
         ('"red"', '"\u00a0red"'),
         ('"red"', '"r\u200bed"'),
         ('"caf\u00e9"', '"cafe\u0301"'),
-        ('"caf\u00e9"', '"caf\u00c3\u00a9"'),  # UTF-8, read in a code page
-        ('"\u00e0"', '"\u00c3\u00a0"'),
         ("1234", '"1,234"'),
         ("1234", '"1234.0"'),
         ("1234", "1_234"),
@@ -69,6 +67,7 @@ def test_differently_spelled_value_is_not_a_violation(wrote: str, returned: str)
     ("wrote", "returned"),
     [
         ('"red"', '"Red"'),
+        ('"caf\u00e9"', '"caf\u00c3\u00a9"'),  # UTF-8, read in a code page
         ("1234567890123456789", "1234567890123456788"),
         ("1234", "123"),
         ('"1e5"', '"1e4"'),
