@@ -129,6 +129,7 @@ _PACKAGES = {
 }
 COMMAND_MODULES = {name: f"tui.cli.{package}.{name}" for package, names in _PACKAGES.items() for name in names}
 
+_TYPOGRAPHIC_DASHES = "\N{HYPHEN}\N{NON-BREAKING HYPHEN}\N{EN DASH}\N{EM DASH}\N{MINUS SIGN}"
 _EXPECTED_ERRORS = (FaultlineError, OSError, KeyboardInterrupt, click.ClickException, click.Abort)
 
 
@@ -351,10 +352,13 @@ def _silence_cleanup_warnings() -> None:
 
 
 def _reject_typographic_dashes(arguments: list[str]) -> None:
-    """Reject options whose `--` a word processor replaced with a dash. Click would parse them as arguments."""
+    """Reject options whose `--` a word processor replaced with a dash.
+
+    Click takes them for arguments. `sim node.py —json` would pass `—json` to the node, and run without the option.
+    """
     for argument in arguments:
-        name = argument.lstrip("–—")
-        if name != argument and name[:1].isalpha() and not os.path.exists(argument):
+        name = argument.lstrip(f"{_TYPOGRAPHIC_DASHES}-")
+        if argument.startswith(tuple(_TYPOGRAPHIC_DASHES)) and name[:1].isalpha() and not os.path.exists(argument):
             dashes = "--" if len(name.partition("=")[0]) > 1 else "-"
             raise UsageError(f"{argument!r} starts with a typographic dash: use {dashes}{name}")
 
