@@ -14,10 +14,13 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX, TOML_KEY_CHARS_MAX
-from cluster.text.plaintext import locate_json_error, look_alike_hint
 
 _TOO_DEEP = f"a value is nested deeper than the limit of {NESTING_MAX} levels"
 _TOO_MANY_DIGITS = f"a number exceeds the limit of {NUMBER_DIGITS_MAX} digits"
+_UNUSUAL_CHARACTER = r"[^\t\r -~]"
+_UNUSUAL_CHARACTERS_SHOWN_MAX = 10  # a line of Chinese text has dozens
+_JSON_ERROR_OFFSET = re.compile(r" \(byte (\d+)\)\Z")  # allow(prose): msgspec's error text
+_JSON_TRUNCATED = "Input data was truncated"
 
 # Closing quotes are optional so that an unterminated string is scanned once; the parser reports it.
 _TOML_LEXEME = (
@@ -51,7 +54,7 @@ class DocumentError(UsageError):
 class TomlSyntaxError(DocumentError):
     """The text is not TOML. If it ends inside a value, `column` is 0 and `line` is where that statement starts.
 
-    `hint` names a typographic or invisible character in that line, or is "". `reason` ends with it.
+    `hint` lists the characters of that line that are not plain ASCII, or is "". `reason` ends with it.
     """
 
     def __init__(self, line: int, column: int, reason: str, hint: str) -> None:
@@ -72,25 +75,19 @@ def parse_toml(text: str) -> dict[str, Any]:
     except tomllib.TOMLDecodeError as error:
         is_at_end = error.pos >= len(error.doc)
         line, column = (last_statement_line, 0) if is_at_end else (error.lineno, error.colno)
-        hint = look_alike_hint(_blank_free_text(text).split("\n")[line - 1].removesuffix("\r"))
+        hint = _list_unusual_characters(text, line)
         raise TomlSyntaxError(line, column, error.msg, hint) from None
     _check_key_lengths(document, "")
     return document
 
 
-def _blank_free_text(text: str) -> str:
-    """Replace comments and strings with spaces, because a typographic character is valid there.
-
-    An unterminated string stays, since its closing quote may be such a character.
-    """
-
-    def blank(token: re.Match[str]) -> str:
-        is_closed_string = token.lastgroup == "string" and token[0][1:].endswith(token[0][0])
-        if is_closed_string or token.lastgroup == "comment":
-            return re.sub(r"[^\n]", " ", token[0])
-        return token[0]
-
-    return re.sub(_TOML_LEXEME, blank, text, flags=re.DOTALL)
+def _list_unusual_characters(text: str, line: int) -> str:
+    """Return a hint that reveals a curly quote or an invisible character. The whole line could hold a secret."""
+    found = re.findall(_UNUSUAL_CHARACTER, text.split("\n", line)[line - 1])
+    if not found:
+        return ""
+    distinct = "".join(dict.fromkeys(found))
+    return f"; not plain ASCII in this line: {distinct[:_UNUSUAL_CHARACTERS_SHOWN_MAX]!r}"
 
 
 def _check_key_lengths(value: object, path: str) -> None:
@@ -151,8 +148,17 @@ def decode_json[T](text: str, kind: type[T]) -> T:
     try:
         return msgspec.json.decode(data, type=kind)
     except UNDECODABLE as error:
-        place, reason = locate_json_error(str(error), text)
-        raise DocumentError(int(place.removeprefix(":") or 0), reason) from None
+        raise _locate_json_error(str(error), text) from None
+
+
+def _locate_json_error(message: str, text: str) -> DocumentError:
+    if message == _JSON_TRUNCATED:
+        return DocumentError(text.rstrip().count("\n") + 1, "unexpected end of file")
+    offset = _JSON_ERROR_OFFSET.search(message)
+    if offset is None:
+        return DocumentError(0, message)
+    line = text.encode().count(b"\n", 0, int(offset[1])) + 1
+    return DocumentError(line, message[: offset.start()] + _list_unusual_characters(text, line))
 
 
 def check_json_structure(data: bytes) -> None:

@@ -1,21 +1,23 @@
 """Opens an input so that it can be read more than once, and decides whether it is a log."""
 
-import codecs
 import gzip
+import io
+import json
 import os
 import re
 import zlib
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
+from itertools import islice
 from tempfile import SpooledTemporaryFile
-from typing import IO, Final, NamedTuple
+from typing import IO, Final, NamedTuple, cast
 
 from cluster.check.states.lines import LINE_BYTES_MAX
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.input_files import RECORDING_MAGIC, build_size_error, input_name, stream_input
 from cluster.text.input_limits import HISTORY_BYTES_MAX, MIB
-from cluster.text.plaintext import GZIP_MAGIC
+from cluster.text.plaintext import GZIP_MAGIC, MIXED_ENCODINGS, mixes_encodings
 
 INSTRUCTIONS: Final = (
     'to check the log of a Raft, have each node print lines such as faultline-state {"faultline_id": 0, '
@@ -33,6 +35,7 @@ _OPERATION: Final = re.compile(
 _REPRO: Final = re.compile(rb'"format":\s*"faultline repro')
 _PREAMBLE_BYTES_MAX: Final = 64 * MIB  # nodes report as they start, so a large history need not be searched to its end
 _OVERLAP_BYTES: Final = 64
+_SIGNATURE_BYTES: Final = 4  # enough to recognize gzip data and each encoding
 _DAMAGED_GZIP: Final = (gzip.BadGzipFile, EOFError, zlib.error)
 
 
@@ -71,36 +74,51 @@ class Input(NamedTuple):
 
     def read_lines(self) -> Iterator[str]:
         """Yield the lines with their line breaks. A very long line is truncated, but stays too long for a state."""
-        file = self._rewind()
-        read_part = partial(file.readline, 2 * LINE_BYTES_MAX)
         try:
-            for line in iter(read_part, b""):
-                rest = line
-                while rest and not rest.endswith(b"\n"):
-                    rest = read_part()
-                yield line.decode(errors="replace") + ("\n" if rest and rest is not line else "")
+            with self._open_text() as text:
+                read_part = partial(text.readline, 2 * LINE_BYTES_MAX)
+                for number, line in enumerate(iter(read_part, ""), 1):
+                    if mixes_encodings(line, text.encoding):
+                        raise UsageError(f"{self.name}:{number}: {MIXED_ENCODINGS}")
+                    rest = line
+                    while rest and not rest.endswith("\n"):
+                        rest = read_part()
+                    yield line + ("\n" if rest and rest is not line else "")
         except _DAMAGED_GZIP as error:
             raise UsageError(f"{self.name}: corrupt gzip file ({error})") from None
 
-    def _rewind(self) -> IO[bytes] | gzip.GzipFile | codecs.StreamRecoder:
+    @contextmanager
+    def _open_text(self) -> Iterator[io.TextIOWrapper]:
         self.file.seek(0)
-        start = self.file.read(len(GZIP_MAGIC))
-        self.file.seek(0)
-        if start in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):  # as PowerShell's `>` writes
-            return codecs.EncodedFile(self.file, "utf-8", "utf-16", errors="replace")
-        return gzip.GzipFile(fileobj=self.file, mode="rb") if start == GZIP_MAGIC else self.file
+        stream = self.file
+        if _peek_signature(stream).startswith(GZIP_MAGIC):
+            stream = cast(IO[bytes], gzip.GzipFile(fileobj=stream, mode="rb"))
+        encoding = json.detect_encoding(_peek_signature(stream))
+        # Only "\n" ends a line, as for `grep -n`: progress bars print "\r".
+        text = io.TextIOWrapper(stream, encoding, errors="replace", newline="\n")
+        try:
+            yield text
+        finally:
+            if not text.closed:
+                text.detach()  # otherwise the wrapper closes the file
 
     def _contains(self, pattern: re.Pattern[bytes]) -> bool:
-        file = self._rewind()
-        text = b""
-        with suppress(*_DAMAGED_GZIP):  # the reader reports it
-            while file.tell() < _PREAMBLE_BYTES_MAX and (chunk := file.read(MIB)):
-                if not text and chunk.startswith(RECORDING_MAGIC):
+        searched = b""
+        with suppress(*_DAMAGED_GZIP), self._open_text() as text:  # the reader reports the damage
+            for part in islice(iter(partial(text.read, MIB), ""), _PREAMBLE_BYTES_MAX // MIB):
+                chunk = part.encode()
+                if not searched and chunk.startswith(RECORDING_MAGIC):
                     break
-                text = text[-_OVERLAP_BYTES:] + chunk.lower()
-                if pattern.search(text):
+                searched = searched[-_OVERLAP_BYTES:] + chunk.lower()
+                if pattern.search(searched):
                     return True
         return False
+
+
+def _peek_signature(stream: IO[bytes]) -> bytes:
+    signature = stream.read(_SIGNATURE_BYTES)
+    stream.seek(0)
+    return signature
 
 
 @contextmanager

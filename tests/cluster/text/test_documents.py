@@ -60,15 +60,14 @@ def test_toml_syntax_error_has_its_position(text, line, column):
 @pytest.mark.parametrize(
     ("line", "hint"),
     [
-        ("b =\u00a01", "; column 4 has a no-break space, expected a space"),
-        ('b = ["–",\u00a0"x"]', "; column 10 has a no-break space, expected a space"),
-        ('b = "x”', '; column 7 has a right double quotation mark, expected "'),
-        ("b = tr\u200bue", "; column 7 has a zero width space, expected nothing"),
-        ('b = "–" 1  # “why”', ""),
+        ("b =\u00a01", r"; not plain ASCII in this line: '\xa0'"),
+        ("password = “hunter2”", "; not plain ASCII in this line: '“”'"),
+        ('b = "x”', "; not plain ASCII in this line: '”'"),
+        ("b = tr\u200bue", r"; not plain ASCII in this line: '\u200b'"),
         ("b = ?\r", ""),
     ],
 )
-def test_toml_syntax_error_names_a_look_alike_outside_strings_and_comments(line, hint):
+def test_toml_syntax_error_shows_only_the_unusual_characters_of_its_line(line, hint):
     with pytest.raises(TomlSyntaxError) as raised:
         parse_toml(f'a = """\n“x”"""\n{line}\n')
     assert (raised.value.line, raised.value.hint) == (3, hint)

@@ -93,10 +93,12 @@ def test_each_violating_test_is_named(check):
     assert "TestNext, from line 14: one vote per term" in check([*DOUBLE_VOTE, "ok  \traft\t3.0s", *second])[1]
 
 
-def test_utf16_log_is_read(tmp_path, capsys):
-    (tmp_path / "out.log").write_text("\r\n".join(DOUBLE_VOTE), encoding="utf-16")
-    assert run(["check", str(tmp_path / "out.log")]) == 1
-    assert "line 11  S1: votes for S2" in capsys.readouterr().out
+@pytest.mark.parametrize(("first", "second"), [("utf-8", "utf-16"), ("utf-8", "utf-16-le"), ("utf-16", "utf-8")])
+def test_log_that_changes_its_encoding_before_the_violation_does_not_pass(tmp_path, capsys, first, second):
+    lines = [f"{line}\n" for line in DOUBLE_VOTE]
+    (tmp_path / "out.log").write_bytes("".join(lines[:8]).encode(first) + "".join(lines[8:]).encode(second))
+    assert run(["check", str(tmp_path / "out.log")]) == 2
+    assert "out.log:9: the encoding changes" in capsys.readouterr().err
 
 
 def test_unmarked_test_gets_advice(check):
