@@ -18,7 +18,7 @@ from cluster.commands.settings import DETECTOR_NAMES
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, NODES_MAX, SECOND
-from cluster.text.phrases import join_words
+from cluster.text.phrases import join_words, shorten
 
 ParameterValue = str | int | float
 
@@ -158,7 +158,7 @@ _SPELLINGS: dict[str, TunableParameter] = {
 
 def quote_input(text: str) -> str:
     """Quote user input for an error message, shortened so that the message stays one line."""
-    return repr(text if len(text) <= 30 else f"{text[:29]}…")
+    return repr(shorten(text, 30))
 
 
 def find_parameter(name: str) -> TunableParameter | None:

@@ -9,6 +9,8 @@ from typing import Final
 _OTHER_CONTROLS: Final = r"\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069"
 CONTROL_CHARACTER: Final = re.compile(rf"[\x00-\x1f{_OTHER_CONTROLS}]")
 _CONTROL_EXCEPT_LAYOUT: Final = re.compile(rf"[\x00-\x08\x0b-\x1f{_OTHER_CONTROLS}]")
+# A color, or the "erase to the end of the line" that `grep --color` and GCC print after one.
+COLOR_CODE: Final = re.compile(r"\x1b\[[\d;:]*[mK]")
 _NOT_XML: Final = "[\ud800-\udfff\ufffe\uffff]"
 _XML_ENTITIES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&apos;"})
 
@@ -20,6 +22,10 @@ _MARKDOWN_BLOCK_START: Final = r"\A(\d*)((?<=\d)[.)](?= |\Z)|(?<!\d)[-+=])"
 _MERMAID_SYNTAX: Final = r"[#;<&`]|%(?=%)|(?<=%)%|\$|(?:(?<=wrap)|(?<=\bfa)|(?<=\bfa[bklrs])):"
 # A spreadsheet ignores leading spaces and quotes, accepts full-width signs, and in many locales splits cells at ";".
 _CSV_FORMULA_START: Final = r"(?:\A|(?<=;))(?=[\s\"\u200b-\u200d\ufeff]*+[=+\-@\uff1d\uff0b\uff0d\uff20])"
+
+
+def strip_colors(text: str) -> str:
+    return COLOR_CODE.sub("", text) if "\x1b" in text else text
 
 
 def escape_controls(text: str) -> str:

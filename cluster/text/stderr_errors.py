@@ -6,6 +6,8 @@ import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from cluster.text.phrases import shorten
+
 # Matches the first line of an error message in Python, Go, Rust, JavaScript, Java, C# and Ruby, but not the lines of a
 # stack trace. It also matches Go's errors for command-line flags, which the usage text would otherwise hide.
 ERROR_LINE: Final = re.compile(
@@ -154,7 +156,7 @@ def quote_last_line(lines: Sequence[str]) -> str:
     line = next((line.strip() for line in reversed(lines) if line.strip()), "")
     if not line:
         return "; it printed no line, or did not flush its output"
-    return f'; its last line was "{line[:_TEXT_CHARS_MAX]}{"…" * (len(line) > _TEXT_CHARS_MAX)}"'
+    return f'; its last line was "{shorten(line, _TEXT_CHARS_MAX)}"'
 
 
 def names_error(line: str) -> bool:

@@ -5,6 +5,7 @@ The incident spec fills a cell in one of two ways (`scenarios.spec.view`):
 - A column with `ColumnStage`s, such as "sent" and "paid", shows the stage that was reached last.
 """
 
+from cluster.text.phrases import shorten
 from scenarios.spec.sources import format_value, record_field
 from scenarios.spec.view import Column, ColumnStage
 from scenarios.spec.view_matching import parse_show, retracts_value, stage_text, stage_value
@@ -66,7 +67,7 @@ def format_cell(value: object) -> str:
     if value is None:
         return ""
     text = _format_rounded(value) if isinstance(value, float) else format_value(value)
-    return text if len(text) <= VALUE_CHARS_MAX else text[: VALUE_CHARS_MAX - 1] + "…"
+    return shorten(text, VALUE_CHARS_MAX)
 
 
 def _format_rounded(value: float) -> str:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from cluster.check.formats import jepsen_edn, jepsen_log, jsonl
 from cluster.check.formats.edn import BLANK
 from cluster.check.formats.entry import COMMENT, HistoryEntry, Malformed, SkipReasons
+from cluster.text.escaping import strip_colors
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
 # The parser of each format, by name. A parser takes the text and a counter for skipped input.
@@ -21,7 +22,6 @@ FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] 
     "jepsen-log": jepsen_log.parse_entries,
 }
 
-_ANSI_COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
 _BLANKS_AND_COMMENTS = re.compile(rf"(?>[{BLANK}]|{COMMENT.pattern})*+")
 _JSON_START = re.compile(
     rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?>\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
@@ -36,7 +36,7 @@ _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':
 
 def detect_format(text: str) -> str:
     """Return the name of the text's format ("jsonl" for empty text). Raise `Malformed` if no format matches."""
-    text = _strip_colours(text)
+    text = strip_colors(text)
     start = _BLANKS_AND_COMMENTS.match(text).end()  # type: ignore[union-attr]  # it matches everywhere
     if start == len(text):
         return "jsonl"
@@ -64,14 +64,10 @@ def parse_entries(text: str, format_name: str = "", skipped: SkipReasons | None 
 
     `skipped` counts skipped input by reason. Raise `Malformed` for an unrecognized format or an invalid record.
     """
-    text = _strip_colours(text)
+    text = strip_colors(text)
     return FORMATS[format_name or detect_format(text)](text, SkipReasons() if skipped is None else skipped)
 
 
 def read(text: str, format_name: str = "", skipped: SkipReasons | None = None) -> list[HistoryEntry]:
     """Parse a history into a list; see `parse_entries`."""
     return list(parse_entries(text, format_name, skipped))
-
-
-def _strip_colours(text: str) -> str:
-    return _ANSI_COLOUR.sub("", text) if "\x1b" in text else text

@@ -13,6 +13,7 @@ from cluster.check.states.log import format_value
 from cluster.check.violation import Observation, Violation
 from cluster.commands.words import did_you_mean
 from cluster.core.types import MS, Micros, NodeId
+from cluster.text.phrases import shorten
 
 States = dict[NodeId, dict[str, Any]]
 
@@ -233,5 +234,4 @@ def _build_argument(state: ProgramState) -> dict[str, Any]:
 def _summarize(state: ProgramState) -> str:
     parts = [f"{name}={format_value(value)}" for name, value in state.fields.items()]
     parts += [f"log ends at {state.log.last_index}"] if state.log else []
-    text = ", ".join(parts)
-    return text if len(text) <= _SHOWN_CHARS_MAX else f"{text[:_SHOWN_CHARS_MAX]}…"
+    return shorten(", ".join(parts), _SHOWN_CHARS_MAX)

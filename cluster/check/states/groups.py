@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from cluster.check.states.advice import Doubt, ReportAdvice
 from cluster.check.states.fields import DOCUMENTED_FIELDS
-from cluster.check.states.lines import find_update, parse_update, strip_colors
+from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState
 from cluster.check.states.members import (
     INSTANCE_FIELD,
@@ -34,6 +34,7 @@ from cluster.check.violation import Violation
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.event_types.reported_state import FIELD_NAME_CHARS_MAX, ID_FIELD
+from cluster.text.escaping import strip_colors
 
 _NOTES_MAX: Final = 8
 

@@ -12,10 +12,11 @@ import msgspec
 from cluster.check.states.fields import normalize_name
 from cluster.check.states.log import InvalidState, format_value
 from cluster.core.errors import UNDECODABLE
+from cluster.text.escaping import strip_colors
+from cluster.text.phrases import shorten
 
 LINE_BYTES_MAX: Final = 1024 * 1024
 
-_COLOR = re.compile(r"\x1b\[[\d;:]*[mK]")
 _MARKER = re.compile(r"faultline[-_]state(?![\w/.-]):?", re.IGNORECASE)
 _UPDATE_START = re.compile(r"faultline[-_]state:? *(?=\{)")
 _FIELDS_START = re.compile(r"\{|\w+=")
@@ -26,10 +27,6 @@ _SOURCE_QUOTE = re.compile(r"""(?:^\s.*|(?:\(| = )\w?)["'`]$""")
 _ESCAPED_OBJECT = re.compile(r'\{\s*\\+"')
 # Python writes Infinity and NaN, which JSON lacks. They become the same strings as in a watch.
 _DECODER = json.JSONDecoder(parse_constant=lambda name: str(float(name)))
-
-
-def strip_colors(line: str) -> str:
-    return _COLOR.sub("", line)
 
 
 def find_update(line: str) -> str | None:
@@ -76,7 +73,7 @@ def parse_update(text: str) -> dict[str, Any]:
     except UNDECODABLE as error:
         update = _decode_logged(text)
         if update is None:
-            start = text if len(text) <= 60 else f"{text[:60]}…"
+            start = shorten(text, 60)
             raise InvalidState(
                 f"{error}: {start or '(nothing)'}; write one JSON object on one line, as json.dumps does"
             ) from None

@@ -16,6 +16,7 @@ import msgspec
 
 from cluster.telemetry.event_types.reported_state import SHOWN_ENTRIES_MAX, SHOWN_ENTRY_CHARS_MAX, ReportedLog
 from cluster.telemetry.events import TermRun
+from cluster.text.phrases import shorten
 
 ENTRIES_MAX: Final = 10_000  # older entries count as compacted
 ENTRY_BYTES_MAX: Final = 4_096  # a larger entry is reduced to its term, its index and a checksum
@@ -32,8 +33,7 @@ class InvalidState(Exception):
 
 def format_value(value: Any, chars_max: int = 60) -> str:
     """Return a value's JSON text, which ends with "…" if it was truncated."""
-    text = msgspec.json.encode(value).decode()
-    return text if len(text) <= chars_max else f"{text[: chars_max - 1]}…"
+    return shorten(msgspec.json.encode(value).decode(), chars_max)
 
 
 def is_number(value: Any, lowest: int = 0) -> bool:

@@ -8,10 +8,11 @@ reads ahead. If the old cluster's other nodes, the *survivors*, go on and get th
 import enum
 from collections.abc import Iterable, Iterator
 
-from cluster.check.states.lines import find_update, parse_update, strip_colors
+from cluster.check.states.lines import find_update, parse_update
 from cluster.check.states.log import InvalidState
 from cluster.check.states.members import Cluster, NodeLine
 from cluster.check.states.runner import is_boundary
+from cluster.text.escaping import strip_colors
 
 
 class Origin(enum.Enum):

@@ -9,7 +9,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.check.states.fields import ProgramState
-from cluster.check.states.lines import strip_colors
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros, NodeId
@@ -26,6 +25,7 @@ from cluster.telemetry.event_types.traffic import (
     StderrLogged,
 )
 from cluster.telemetry.events import CheckStatusChanged, LabOpened, ProcessChanged
+from cluster.text.escaping import strip_colors
 from cluster.user_systems.logs.checking import check_log
 from cluster.user_systems.logs.files import Input
 from cluster.user_systems.logs.journal import Journal

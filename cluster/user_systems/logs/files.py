@@ -15,6 +15,7 @@ from typing import IO, Final, NamedTuple, cast
 
 from cluster.check.states.lines import LINE_BYTES_MAX
 from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.text.escaping import COLOR_CODE
 from cluster.text.input_files import RECORDING_MAGIC, build_size_error, input_name, stream_input
 from cluster.text.input_limits import HISTORY_BYTES_MAX, MIB
 from cluster.text.plaintext import GZIP_MAGIC, MIXED_ENCODINGS, mixes_encodings
@@ -24,7 +25,7 @@ INSTRUCTIONS: Final = (
     '"role": "leader", "term": 3, "voted_for": 0}; `faultline examples DIR` has functions that do. '
     "Include stderr, and give `go test` the option -v"
 )
-_STATE_LINE: Final = re.compile(rb"faultline[-_]state:?(?:\x1b\[[\d;:]*m|[ \t])*\{")
+_STATE_LINE: Final = re.compile(rb"faultline[-_]state:?(?:%b|[ \t])*\{" % COLOR_CODE.pattern.encode())
 _INVOCATION: Final = re.compile(rb"""[:"']invoke\b|\b\d+\s+invoke\s""")  # every history has one
 # An invocation in the syntax of a history, also inside a JSON string. A program's own output can have the bare word.
 _OPERATION: Final = re.compile(

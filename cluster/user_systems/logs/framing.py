@@ -11,8 +11,9 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from cluster.check.states.lines import LINE_BYTES_MAX, split_joined, strip_colors
+from cluster.check.states.lines import LINE_BYTES_MAX, split_joined
 from cluster.core.errors import UNDECODABLE
+from cluster.text.escaping import strip_colors
 
 _EVENT_START: Final = re.compile(r'\{ ?"(?:Time|Action|ImportPath)":')
 

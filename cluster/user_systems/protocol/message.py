@@ -14,6 +14,7 @@ import msgspec
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros
 from cluster.telemetry.event_types.traffic import ALTERATION_CHARS_MAX, Alteration
+from cluster.text.phrases import shorten
 
 LINE_BYTES_MAX: Final = 4 * 1024 * 1024
 TYPE_CHARS_MAX: Final = 64
@@ -151,9 +152,7 @@ def build_line(src: str, dest: str, body: Any) -> bytes:
 def build_alteration(path: str, before: bytes, after: bytes) -> Alteration:
     """Describe the replacement of one JSON value, within the size limit of a record."""
     texts = (path, before.decode(), after.decode())
-    return Alteration(
-        *(text if len(text) <= ALTERATION_CHARS_MAX else f"{text[: ALTERATION_CHARS_MAX - 1]}…" for text in texts)
-    )
+    return Alteration(*(shorten(text, ALTERATION_CHARS_MAX) for text in texts))
 
 
 def raw_body(message: Message) -> bytes:
@@ -197,14 +196,12 @@ def canonical_json(value: Any) -> str:
 def quote(data: bytes) -> str:
     """Return the start of a node's output for an error message."""
     text = data[: 4 * _QUOTED_CHARS_MAX].decode(errors="replace").strip()
-    if len(text) > _QUOTED_CHARS_MAX:
-        text = text[:_QUOTED_CHARS_MAX] + "…"
+    text = shorten(text, _QUOTED_CHARS_MAX)
     return text if text.startswith(("{", "[", '"')) else f'"{text}"'
 
 
 def quote_value(value: Any) -> str:
-    text = msgspec.json.encode(value).decode()
-    return text if len(text) <= _QUOTED_CHARS_MAX else text[:_QUOTED_CHARS_MAX] + "…"
+    return shorten(msgspec.json.encode(value).decode(), _QUOTED_CHARS_MAX)
 
 
 class LineSplitter:

@@ -9,6 +9,7 @@ from cluster.telemetry.event_types.reported_state import ReportedState
 from cluster.telemetry.event_types.servers import UNRESPONSIVE
 from cluster.telemetry.event_types.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView, NodeView
+from cluster.text.phrases import shorten
 from cluster.text.plaintext import mask_controls
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.live.nodes import nodes_in_display_order
@@ -150,7 +151,7 @@ def _format_fields(state: ReportedState) -> dict[str, str]:
 def _shorten(text: str) -> str:
     """Return at most `_FIELD_WIDTH_MAX` characters, each one cell wide, so that the columns stay aligned."""
     text = text.encode("ascii", "replace").decode()
-    return mask_controls(text if len(text) <= _FIELD_WIDTH_MAX else f"{text[: _FIELD_WIDTH_MAX - 1]}…")
+    return mask_controls(shorten(text, _FIELD_WIDTH_MAX))
 
 
 def _columns_that_fit(columns: Sequence[Column], free_width: int) -> list[Column]:

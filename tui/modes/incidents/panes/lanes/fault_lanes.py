@@ -6,13 +6,13 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
+from cluster.text.phrases import shorten
 from scenarios.watch.run_view import ObservedFault, RunView
 from scenarios.watch.window import describe_window_position, open_periods
 from tui.modes.incidents.panes.lanes.time_axis import (
     LABEL_WIDTH,
     TimeAxis,
     render_label,
-    truncate,
 )
 from tui.modes.incidents.panes.wording.fault_text import format_as_command
 from tui.state import Line, Span
@@ -71,7 +71,7 @@ def _fault_lane_label(run: RunView, faults: list[ObservedFault], max_width: int)
     more = len({format_as_command(run, fault) for fault in faults}) - 1
     full = format_as_command(run, faults[0]) + (f" and {more} more" if more else "")
     compact = format_as_command(run, faults[0], compact=True) + (f" +{more}" if more else "")
-    return full if len(full) <= max_width else truncate(compact, max_width)
+    return full if len(full) <= max_width else shorten(compact, max_width)
 
 
 def _render_fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis) -> Line:

@@ -3,11 +3,11 @@
 A lane shows when the process was up, paused or down, and when it wrote log records.
 """
 
+from cluster.text.phrases import shorten
 from scenarios.watch.run_view import TIMELINE_SLOT_NS, ObservedProcess, RunView
 from tui.modes.incidents.panes.lanes.time_axis import (
     LABEL_WIDTH,
     TimeAxis,
-    truncate,
 )
 from tui.modes.incidents.panes.run_status import process_glyph, process_state_letter
 from tui.state import Line, Span, UiState
@@ -47,7 +47,7 @@ def _link_label(ends: tuple[str, ...], max_width: int) -> str:
     kept = max_width - len(label) + len(ends[0]) - 1
     if len(label) > max_width and kept >= ABBREVIATION_LENGTH_MIN:
         return ">".join((f"{ends[0][:kept]}.", *ends[1:]))
-    return truncate(label, max_width)
+    return shorten(label, max_width)
 
 
 def render_process_activity(run: RunView, process: ObservedProcess, axis: TimeAxis) -> Line:

@@ -55,7 +55,3 @@ def render_axis_labels(variant: str, axis: TimeAxis, span_ns: int) -> Line:
 def render_label(text: str, style: str) -> Line:
     """Render a lane's label, padded or cut to `LABEL_WIDTH`."""
     return [Span(f" {text}"[:LABEL_WIDTH].ljust(LABEL_WIDTH), style)]
-
-
-def truncate(text: str, max_width: int) -> str:
-    return text if len(text) <= max_width else text[: max_width - 1] + "…"

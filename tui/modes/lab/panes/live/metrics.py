@@ -14,6 +14,7 @@ from cluster.telemetry.display.violation_text import describe_check
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.reducers.freeze import lab_age_us
 from cluster.telemetry.view import ClusterView, FaultView, Sample
+from cluster.text.phrases import shorten
 from tui.modes.lab.connectivity import fault_remaining_us
 from tui.modes.lab.panes.suspicion import format_phi
 from tui.state import Row, Span, UiState
@@ -140,7 +141,7 @@ def _render_fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
     if began.until_us and len(text) > text_width:
         # allow(prose): a fault in its canonical command form
         text = re.sub(r" for \S+$", "", text)  # the remaining time is shown next to it
-    text = text if len(text) <= text_width else text[: text_width - 1] + "…"
+    text = shorten(text, text_width)
     return (
         Span(number, "dim"),
         Span(text.ljust(text_width), "warn"),
