@@ -12,14 +12,13 @@ from typing import Any
 
 from textual.screen import Screen
 
-from tui.terminal.changed_lines import build_line_update
 from tui.widgets.rows import RowPane
 
 DELAY_S_MAX = 0.25
 
 
 class CompleteFrames(Screen[Any]):
-    """A screen of `RowPane` widgets that delays incomplete frames, and writes only the changed lines where it can."""
+    """A screen of `RowPane` widgets that delays incomplete frames."""
 
     _delayed_since_s = 0.0
     _panes: tuple[RowPane, ...] = ()
@@ -50,16 +49,7 @@ class CompleteFrames(Screen[Any]):
             if now_s - self._delayed_since_s < DELAY_S_MAX:
                 return  # its regions stay dirty
         self._delayed_since_s = 0.0
-        compositor = self._compositor
-        lines = None
-        if self.app.screen is self and compositor._dirty_regions:
-            lines = build_line_update(compositor._dirty_regions, compositor.visible_widgets, self.app.console)
-        if lines is None:
-            super()._compositor_refresh()
-        else:
-            compositor._dirty_regions.clear()
-            self._dirty_widgets.clear()  # otherwise a redundant frame would precede the next one
-            self.app._display(self, lines)  # type: ignore[arg-type]
+        super()._compositor_refresh()
 
     def write_delayed_frame(self) -> None:
         """Write a delayed frame, even if no row has changed. Call this after updating the panes."""

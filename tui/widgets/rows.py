@@ -8,14 +8,13 @@ Invariants:
 - The pane knows nothing about clusters. It reports where the user clicked, and the app interprets that.
 - Control characters in a row never reach the terminal.
 - The pane draws its own border, and uses none of Textual's borders, padding or opacity. Its lines can therefore be
-  written to the terminal without further processing.
+  handed to the compositor without further processing.
 """
 
 from collections.abc import Collection, Iterator, Sequence
 from itertools import zip_longest
 from typing import Self
 
-from rich.console import Console
 from rich.segment import Segment
 from rich.style import Style
 from textual import events
@@ -87,7 +86,6 @@ class RowPane(Widget):
         self._frame_key: tuple[int, str] = (0, "")
         self._shown_size: Size | None = None  # the pane's size at the last `show`
         self._strips: dict[tuple[Row, tuple[int, int]], Strip] = {}  # by row and selected columns
-        self._escaped_rows: dict[Row, str] = {}  # rendered with escape sequences, for the size at the last `show`
         self._drag_start: CellPosition | None = None  # set while the mouse button is down
         self._selection: Selection | None = None
 
@@ -126,8 +124,6 @@ class RowPane(Widget):
         """
         if self._drag_start is not None and self._selection is not None:
             return 0  # keep the content still during a mouse selection
-        if not self.is_up_to_date:
-            self._escaped_rows.clear()
         self._shown_size = self.outer_size
         kept = list(rows[: self.content_height])
         lines = (
@@ -168,9 +164,8 @@ class RowPane(Widget):
         return [border_row("╭", "╮", title, (), width, style), *body, border_row("╰", "╯", (), footer, width, style)]
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
-        if not regions or len(self._strips) + len(self._escaped_rows) > CACHED_STRIPS_MAX:
+        if not regions or len(self._strips) > CACHED_STRIPS_MAX:
             self._strips.clear()
-            self._escaped_rows.clear()
         return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
 
     def render_lines(self, crop: Region) -> list[Strip]:
@@ -203,24 +198,6 @@ class RowPane(Widget):
     def _colour_filters(self) -> list[LineFilter]:
         """Return the line filters that a pane needs. Its colours are already RGB, and its rows are already masked."""
         return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor | ControlFilter)]
-
-    def render_escaped(self, lines: Collection[int], console: Console) -> list[str]:
-        """Render the given lines as text with terminal escape sequences."""
-        if self.ascii_only or self._selection is not None or self._colour_filters():
-            return [strip.render(console) for strip in self.render_strips(lines)]
-        texts = []
-        for y in lines:
-            if y >= len(self._rows):
-                texts.append(self.render_strips((y,))[0].render(console))
-                continue
-            row = self._rows[y]
-            # Rows are converted directly, without building a strip first.
-            text = self._escaped_rows.get(row)
-            if text is None:
-                padded = fill_to_width(row, self.outer_size.width)
-                text = self._escaped_rows[row] = self._theme_styles.render_escaped(padded, console)
-            texts.append(text)
-        return texts
 
     def _selected_columns(self, y: int) -> tuple[int, int]:
         """Return the start and end column of the selection on line `y`."""

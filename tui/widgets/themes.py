@@ -12,16 +12,12 @@ The colours are chosen for accessibility:
 
 from collections.abc import Collection, Mapping
 
-from rich.color import ColorSystem
-from rich.console import Console
 from rich.style import Style
 from textual.color import Color
-from textual.strip import Strip
 from textual.theme import Theme
 
 from cluster.commands.normalization import match_name
 from cluster.core.errors import UsageError
-from tui.state import Row
 from tui.widgets.contrast import blend_to_contrast, contrast_ratio, with_contrast
 
 # Okabe & Ito (2008), and the same hues darkened for a light background.
@@ -168,11 +164,6 @@ class ThemeStyles:
         # Tables use the style "selected" for the column that marks the selected row. In the other rows, it holds
         # a space. Such whitespace gets the base style, so that the column does not appear as a coloured stripe.
         return self.base if name == "selected" and text.isspace() else self.style(name)
-
-    def render_escaped(self, row: Row, console: Console) -> str:
-        """Render a row with escape sequences."""
-        colours = console._color_system or ColorSystem.TRUECOLOR
-        return "".join([Strip.render_style(self.style_for_span(text, name), text, colours) for text, name in row])
 
     def is_defined(self, name: str) -> bool:
         """Return whether every part of a style name is defined."""
