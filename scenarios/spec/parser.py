@@ -126,7 +126,7 @@ def _with_implied_allowed_values(spec: IncidentSpec) -> IncidentSpec:
 
 
 def _format_column(error: DocumentError) -> str:
-    """Return the column of a syntax error, unless its hint names a column already."""
+    """Return the column of a syntax error, unless a hint ends its message."""
     if isinstance(error, TomlSyntaxError) and error.column and not error.hint:
         return f" (column {error.column})"
     return ""

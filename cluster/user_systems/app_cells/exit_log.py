@@ -7,12 +7,12 @@ from typing import Final, NamedTuple
 
 from cluster.server_file.model import Server, ServerFile
 from cluster.telemetry.event_types.traffic import StderrLogged
+from cluster.text.escaping import strip_colors
 from cluster.text.plaintext import mask_controls
 from cluster.user_systems.app_cells.runs import Run
 
 _EXCERPT_LINES_MAX: Final = 12  # a short traceback, and the report still fits 24 rows
 _MESSAGE_LINES_MAX: Final = 5
-_COLOR: Final = re.compile(r"\x1b\[[\d;]*m")
 _FAILED_TEST: Final = re.compile(
     r"\s*--- FAIL: "  # Go
     r"|(?:FAILED|ERROR) \S+\.py\b"  # pytest's summary, which has each error's message
@@ -55,5 +55,5 @@ def read_exit_log(file: ServerFile, run: Run, check: str) -> ExitLog | None:
     texts = [line.text for batch in batches for line in batch.lines if line.node == program.node]
     if not any(map(str.strip, texts)):
         return None
-    lines = tuple(mask_controls(_COLOR.sub("", text).expandtabs()) for text in texts)
+    lines = tuple(mask_controls(strip_colors(text).expandtabs()) for text in texts)
     return ExitLog(program, lines, is_complete=not any(batch.skipped for batch in batches))

@@ -141,22 +141,18 @@ def test_error_has_the_line_of_the_key(old: str, new: str, key: str) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        (
-            'slug = "stale-lock-holder"',
-            "slug = “stale-lock-holder”",
-            'column 8 has a left double quotation mark, expected "',
-        ),
-        ("n = 2", "n\u00a0= 2", "column 2 has a no-break space, expected a space"),
-        ("n = 2", "\u200bn = 2", "column 1 has a zero width space, expected nothing"),
-        ("n = 2", "n = \uff12", "column 5 has a fullwidth digit two, expected 2"),
-        ("n = 2", "n = 2\x1a", "column 6 has a control character (u+001a), expected nothing"),
+        ('slug = "stale-lock-holder"', "slug = “stale-lock-holder”", "'“”'"),
+        ("n = 2", "n\u00a0= 2", r"'\xa0'"),
+        ("n = 2", "\u200bn = 2", r"'\u200b'"),
+        ("n = 2", "n = \uff12", "'\uff12'"),
+        ("n = 2", "n = 2\x1a", r"'\x1a'"),
     ],
 )
 def test_lookalike_character_is_named(old: str, new: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse_spec(TEXT.replace(old, new, 1), "f")
     assert str(caught.value).startswith(f"f:{TEXT[: TEXT.index(old)].count(chr(10)) + 1}: ")
-    assert str(caught.value).endswith(said)
+    assert str(caught.value).endswith(f"not plain ASCII in this line: {said}")
 
 
 def test_all_errors_of_a_file_are_reported_together() -> None:

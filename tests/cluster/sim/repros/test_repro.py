@@ -57,9 +57,9 @@ def test_repro_tolerates_encodings_line_endings_and_gzip(
     assert playback.damage_warning == ""
 
 
-def test_syntax_error_reports_line_and_column() -> None:
+def test_syntax_error_reports_line_and_curly_quotes() -> None:
     text = encode_repro(build_repro(run(FAILING))).decode()
-    with pytest.raises(UsageError, match=r"^f:2: .*column 3 has a left double quotation mark"):
+    with pytest.raises(UsageError, match=r"^f:2: .*not plain ASCII in this line: '“”'"):
         decode_repro(text.replace('"format"', "“format”").encode(), "f")
 
 

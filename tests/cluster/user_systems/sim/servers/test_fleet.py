@@ -56,7 +56,7 @@ def test_init_setup_steps_and_dependencies_run_in_order(run):
         (WAIT, "init = ['false']", "an init command failed: a exited with 1"),
         (WAIT, "init = ['sleep', '99']", "a did not finish within 30 s .*; it printed no line"),
         (WAIT, "init = ['sh', '-c', 'echo 1; echo 2; echo; sleep 99']", 'within 30 s .*; its last line was "2"'),
-        (WAIT, "init = ['sh', '-c', 'printf %0999d 0; sleep 99']", 'its last line was "0{200}…"'),
+        (WAIT, "init = ['sh', '-c', 'printf %0999d 0; sleep 99']", 'its last line was "0{199}…"'),
         ("print('loading');" + WAIT, "ports = ['p']", 'connection refused; its last line was "loading"'),
         (WAIT, "ready.command = ['sh', '-c', 'echo no; exit 3']", "sh exited with status 3"),
         (WAIT, "ready.command = ['sleep', '99']", "no response within 5 s"),
