@@ -1,7 +1,8 @@
 """`Redactor`: masks secrets in the events, history and results of a run, after the checks have read the real data.
 
 Invariants:
-- Identifiers and numbers stay intact, even if a secret equals one. So do the words of a fault or a script line.
+- faultline's identifiers and numbers stay intact, even if a secret equals one. So do the words of a fault or a script
+  line. A name that a node has chosen, such as a message's type or a field of its state, is masked.
 - Different values stay different, so a masked history has the same verdict.
 """
 
@@ -49,7 +50,7 @@ _OUTPUT_FIELDS = {
 # The fields that can quote a command or a server, but whose ordinary words have a meaning, or which readers compare.
 _COMPARED_FIELDS = {
     *("change", "doubt", "expected", "freeze_condition", "longer_word", "no_effect", "operation", "pattern"),
-    *("progress", "role", "rules", "shard"),
+    *("progress", "role", "rules", "shard", "type"),
 }
 _REQUEST_FIELDS = {"error", "item", "label", "pattern", "result", "shape", "subject", "text"}
 _IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
@@ -76,8 +77,10 @@ class Redactor:
         self._logs = defaultdict[str, LogMasker](self._create_masker)  # by node
         self._secrets = secrets
         self._request_secrets = request_secrets
-        self._anchors = {*list_anchors(secrets), MASK.encode()}  # a real `***` must be told from a masked secret
         self._distinctive = omit_ordinary(secrets)
+        lowered = [each.lower() for each in self._distinctive if each.lower() != each]  # as in a node's role
+        self._spellings = (*secrets, *lowered)
+        self._anchors = {*list_anchors(self._spellings), MASK.encode()}  # a real `***` must be told from a mask
         self._numbers = defaultdict[str, dict[str, int]](dict)  # by masked and real value
 
     def redact[T](self, item: T) -> T:
@@ -94,7 +97,7 @@ class Redactor:
                     value = mask_passwords(value, self._request_secrets)
                 if field in _COMPARED_FIELDS:
                     return hide_secrets(value, self._secrets)
-                text = mask_sentence(value, self._secrets) if field in _TEXT_FIELDS else value
+                text = mask_sentence(value, self._spellings) if field in _TEXT_FIELDS else value
                 return self._mask_undeclared(text) if field in _OUTPUT_FIELDS else text
             case int() | float() | None:  # most values, which need not try every case
                 return value
@@ -139,11 +142,7 @@ class Redactor:
             case HistoryLine():
                 return self._mask_history(value)
             case StateReported():
-                fields = {
-                    name: text if name in _IDENTIFIER_STATES else self._mask_value(text)[:SHOWN_VALUE_CHARS_MAX]
-                    for name, text in value.fields.items()
-                }
-                return replace(value, fields=fields, log=self._visit(value.log, ""))
+                return self._mask_state(value)
         return replace(value, **{name: self._visit(item, name) for name, item in asdict(value).items()})
 
     def _may_have_secret(self, value: msgspec.Struct) -> bool:
@@ -169,6 +168,16 @@ class Redactor:
         text = self._logs[line.node].mask(line.text)
         # A mask can be longer than its secret, and readers reject an oversized event.
         return replace(line, text=text[: max(len(line.text), STDERR_CHARS_MAX)])
+
+    def _mask_state(self, event: StateReported) -> StateReported:
+        fields = {}
+        for name, text in event.fields.items():
+            if name in _IDENTIFIER_STATES:
+                masked = self._mask_strings(text, omit_ordinary(self._spellings))
+            else:
+                masked = self._mask_value(text)
+            fields[hide_secrets(name, self._secrets)] = masked[:SHOWN_VALUE_CHARS_MAX]
+        return replace(event, fields=fields, log=self._visit(event.log, ""))
 
     def _mask_history(self, line: HistoryLine) -> HistoryLine:
         if line.is_json:  # its ordinary words and numbers have a meaning, such as "append"

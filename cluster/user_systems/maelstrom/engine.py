@@ -27,6 +27,7 @@ from cluster.commands.verbs import user_nodes
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId, Rng, Role, sorted_by_number
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS, TrafficCounted
+from cluster.text.phrases import shorten
 from cluster.text.stderr_errors import LastError
 from cluster.user_systems.clients.generator import FinalReads, Generator
 from cluster.user_systems.clients.operator_requests import build_operation, build_response
@@ -217,7 +218,7 @@ class Engine:
 
     def _reject_destination(self, message: Message) -> None:
         node = message.sender
-        dest = message.dest[:TYPE_CHARS_MAX]
+        dest = shorten(message.dest, TYPE_CHARS_MAX)
         ordered = sorted_by_number(self._nodes)
         known = f"{ordered[0]}-{ordered[-1]}" if len(ordered) > 3 else ", ".join(ordered)
         self.outbox.report_problem(node, "dest", f"{node}: unknown dest {dest or '(empty)'} (nodes: {known})")

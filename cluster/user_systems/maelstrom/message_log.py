@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.server_file.passwords import MASK, mask_passwords
+from cluster.server_file.secret_references import hide_secrets
 from cluster.telemetry.event_types.traffic import (
     BODY_CHARS_MAX,
     MESSAGE_HELD,
@@ -79,7 +80,7 @@ class MessageLog:
         if (request := self._match_request(message)) and not message.is_manual:
             cause_id = request
             cause_kind = "request"
-        self._undelivered[message.id] = self._changed[message.id] = MessageRecord(
+        record = MessageRecord(
             id=message.id,
             sent_us=self._clock.machine_us,
             sender=message.sender,
@@ -95,6 +96,10 @@ class MessageLog:
             is_manual=message.is_manual,
             alteration=self._mask_alteration(message.alteration),
         )
+        if self.secrets:  # readers group messages by these names, so different secrets must stay different
+            src = hide_secrets(message.src, self.secrets)[:TYPE_CHARS_MAX]
+            record = replace(record, src=src, type=hide_secrets(message.type, self.secrets))
+        self._undelivered[message.id] = self._changed[message.id] = record
         if len(message.line) <= _RECENT_LINE_BYTES_MAX:
             self.recent[message.id] = message
 
@@ -168,11 +173,13 @@ class MessageLog:
     def _mask_alteration(self, alteration: Alteration | None) -> Alteration | None:
         if alteration is None:
             return None
+        path = mask_passwords(alteration.path, self.secrets)
         before = mask_passwords(alteration.before, self.secrets)
         after = mask_passwords(alteration.after, self.secrets)
         if before != alteration.before:  # `corrupt` changes only one character of it
-            return Alteration(alteration.path, before, f'"{MASK}"')
-        return alteration if after == alteration.after else Alteration(alteration.path, before, after)
+            after = f'"{MASK}"'
+        masked = Alteration(path, before, after)
+        return alteration if masked == alteration else masked
 
     def _hide_altered_secret(self, body: str, alteration: Alteration | None) -> str:
         if alteration is None or mask_passwords(alteration.before, self.secrets) == alteration.before:

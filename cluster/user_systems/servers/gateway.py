@@ -21,6 +21,7 @@ from cluster.server_file.model import Server
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.history.history_line import Revisions
 from cluster.text.escaping import escape_line
+from cluster.text.phrases import shorten
 from cluster.user_systems.clients.requests import Clients
 from cluster.user_systems.protocol.control import ProblemKind
 from cluster.user_systems.protocol.errors import ErrorCode, describe_code, error_body
@@ -180,7 +181,8 @@ class Gateway:
 
     def _receive(self, message: Message, revisions: Revisions | None = None) -> None:
         if not self.clients.exists(message.dest):
-            raise InvalidMessage(f"unknown dest {message.dest[:TYPE_CHARS_MAX]!r}; respond to the request's src")
+            dest = shorten(message.dest, TYPE_CHARS_MAX)
+            raise InvalidMessage(f"unknown dest {dest!r}; respond to the request's src")
         self._clock.update()
         self._on_response()
         self.clients.receive(message, revisions)

@@ -27,6 +27,7 @@ from cluster.telemetry.event_types.reported_state import (
     StateViolated,
 )
 from cluster.telemetry.event_types.traffic import TrafficCounted
+from cluster.text.phrases import shorten
 from cluster.user_systems.protocol.control import ProblemKind
 from cluster.user_systems.protocol.outbox import Clock, Outbox
 from cluster.user_systems.states.hosted import HostedNodes
@@ -174,7 +175,8 @@ class NodeStates:
             self.tracker.begin_line(node, update, self._clock.machine_us)
         for name, reason in self._apply(node, update, is_watched=False).items():
             code = f"state {name if name in DOCUMENTED_FIELDS else 'field'}"
-            self._warn(node, code, f"ignored {name[:FIELD_NAME_CHARS_MAX]!r} in a faultline-state line: {reason}")
+            shown = shorten(name, FIELD_NAME_CHARS_MAX)
+            self._warn(node, code, f"ignored {shown!r} in a faultline-state line: {reason}")
         return True
 
     def _show_guests(self, host: NodeId, guests: HostedNodes, readings: list[Reading], *, is_real_time: bool) -> bool:

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.telemetry.event_types.reported_state import StateReported
+from cluster.telemetry.event_types.traffic import RunChecked
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor
 
@@ -21,3 +22,11 @@ def test_identifiers_and_numbers_survive_an_equal_password(password):
         HistoryLine(1, "ok", "txn", "", ('[["append",1,1]]',), 1, "n1", is_json=True),
     ]
     assert Redactor([password]).redact(items) == items
+
+
+def test_secret_is_masked_as_a_field_name_and_as_a_role_in_lower_case():
+    state = StateReported(1, "n1", 1, {"Zq7madeUp": "1", "Zq8madeUp": "2", "role": '"zq7madeup"'})
+    result = RunChecked(2, notes=("unknown roles count as followers: zq7madeup",))
+    masked = Redactor(["Zq7madeUp", "Zq8madeUp"]).redact([state, result])
+    assert "madeup" not in repr(masked).lower()
+    assert list(masked[0].fields.values()) == ["1", "2", '"***"']
