@@ -1,8 +1,4 @@
-"""Names the rows of a table, so that each is short, says what its requests do, and differs from the others.
-
-A row also has a *former* name, which release 0.10.0 gave it, and which stored `--only` patterns still use. That name
-is built from the coarse shapes (see `cluster.user_systems.decoding`), so the rows of one path's operations share it.
-"""
+"""Names the rows of a table, so that each is short, says what its requests do, and differs from the others."""
 
 import re
 from collections import defaultdict
@@ -19,7 +15,6 @@ _SHAPE_CHARS_MAX: Final = 30  # about what a row has room for at 80 columns
 _SCRIPT_COMMANDS_MAX: Final = 2  # leaves room for the key
 _SQL_KEYWORDS: Final = ("AND", "AS", "BY", "FROM", "IN", "IS", "NOT", "ON", "OR", "WHERE")  # they name nothing
 _WORD: Final = re.compile(r"\b(?!\d+\b)\w\w+")
-_FORMER_WORD: Final = re.compile(r"[^\W\d]\w+")  # it omits the digits with which a script's hash begins
 _OPERATION: Final = re.compile(r" \(([^()]+)\)$")
 _SCRIPT_CALL: Final = re.compile(r"EVAL(?:SHA)?(?:_RO)?")
 _SCRIPT_COMMANDS: Final = re.compile(r"<([\w,]+)>")
@@ -33,7 +28,6 @@ class Name(NamedTuple):
 
     label: str
     tag: str
-    shapes: tuple[str, ...]
 
 
 def name_rows(routes: Sequence[str], units: Sequence[Unit], requests: Iterable[RequestRecord]) -> list[Name]:
@@ -46,30 +40,11 @@ def name_rows(routes: Sequence[str], units: Sequence[Unit], requests: Iterable[R
         shape, operation = _split_operation(main)
         labels.append(_name_unit(unit, _explain(replace(main, shape=shape), scripts, has_operation=bool(operation))))
         operations.append(operation)
-    words = _choose_words(list(zip(routes, labels, operations, strict=True)), units, _WORD)
+    words = _choose_words(list(zip(routes, labels, operations, strict=True)), units)
     names = []
-    for unit, label, operation, word in zip(units, labels, operations, words, strict=True):
-        names.append(Name(label, ", ".join(filter(None, (operation, word))), unit.shapes))
+    for label, operation, word in zip(labels, operations, words, strict=True):
+        names.append(Name(label, ", ".join(filter(None, (operation, word)))))
     return names
-
-
-def list_former_names(routes: Sequence[str], units: Sequence[Unit]) -> list[Name]:
-    """Return the former name of each unit's row."""
-    keys = []
-    examples: dict[tuple[str, ...], Unit] = {}
-    for route, unit in zip(routes, units, strict=True):
-        former = Unit(list(map(_restore, unit.requests)))
-        keys.append((route, *dict.fromkeys(each.shape for each in former.requests)))
-        examples.setdefault(keys[-1], former)
-    labels = {key: _name_unit(unit, name_statement(unit.main)) for key, unit in examples.items()}
-    words = _choose_words([(key[0], label) for key, label in labels.items()], list(examples.values()), _FORMER_WORD)
-    tags = dict(zip(examples, words, strict=True))
-    return [Name(labels[key], tags[key], examples[key].shapes) for key in keys]
-
-
-def _restore(request: RequestRecord) -> RequestRecord:
-    access = "read" if is_keyless_write(request.shape) else request.access
-    return replace(request, shape=request.coarse_shape or request.shape, access=access)
 
 
 def name_statement(request: RequestRecord) -> str:
@@ -129,7 +104,7 @@ def _summarize_script(text: str) -> str:
     return f"<{','.join(commands)}>"
 
 
-def _choose_words(names: Sequence[tuple[str, ...]], units: Sequence[Unit], word_form: re.Pattern[str]) -> list[str]:
+def _choose_words(names: Sequence[tuple[str, ...]], units: Sequence[Unit]) -> list[str]:
     """Return, for each unit whose name another shares, a word that tells it apart, or else "".
 
     For two updates of one table, that word is usually a column.
@@ -137,7 +112,7 @@ def _choose_words(names: Sequence[tuple[str, ...]], units: Sequence[Unit], word_
     namesakes = defaultdict[tuple[str, ...], list[int]](list)
     for index, name in enumerate(names):
         namesakes[name].append(index)
-    words = [word_form.findall(" ".join((unit.main.shape, *unit.shapes))) for unit in units]
+    words = [_WORD.findall(" ".join((unit.main.shape, *unit.shapes))) for unit in units]
     tags = [""] * len(names)
     for indexes in namesakes.values():
         if len(indexes) == 1:

@@ -11,7 +11,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.server_file.model import Server, ServerFile
 from cluster.text.phrases import format_ordinal
-from cluster.user_systems.app_cells.labels import list_former_names, name_rows, name_statement
+from cluster.user_systems.app_cells.labels import name_rows, name_statement
 from cluster.user_systems.app_cells.runs import Fault, Run
 from cluster.user_systems.app_cells.units import Unit, list_units
 from cluster.user_systems.application.patterns import Pattern, Write
@@ -57,7 +57,6 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         label, tag: See `labels`.
         count: How often the baseline has sent it.
-        former: The row with its former name, which `--only` accepts too. See `labels`.
     """
 
     caller: str
@@ -67,7 +66,6 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     shapes: tuple[str, ...] = ()
     may_write: bool = False
     count: int = 0
-    former: Row | None = None
 
     @property
     def route(self) -> str:
@@ -108,8 +106,6 @@ class Cell(msgspec.Struct, frozen=True, kw_only=True):
 
     def is_selected_by(self, pattern: str) -> bool:
         """Match the cell's name, its row and heading as the table shows them, or its whole shapes."""
-        if self.row.former and msgspec.structs.replace(self, row=self.row.former).is_selected_by(pattern):
-            return True
         row = self.row
         heading = self.column.heading
         texts = [self.describe(), f"{row.route} {row.name} {heading}", " ".join((row.route, *row.shapes, heading))]
@@ -149,8 +145,7 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
     selectable: list[Cell | Gap] = [*cells, *gaps]
     for pattern in only:
         if not any(each.is_selected_by(pattern) for each in selectable):
-            example = f"; a pattern is a part of a cell's name, such as {cells[0].describe()!r}" if cells else ""
-            raise UsageError(f"--only: no cell matches {pattern[:60]!r}{example}")
+            raise UsageError(f"--only: no cell matches {pattern[:60]!r}{_list_names(cells)}")
     if only:
         cells = [cell for cell in cells if any(map(cell.is_selected_by, only))]
         gaps = [gap for gap in gaps if any(map(gap.is_selected_by, only))]
@@ -162,6 +157,14 @@ def build_plan(file: ServerFile, baseline: Run, pause_us: Micros, only: Sequence
         kind_count=len(planner.kinds),
         omitted_count=len(all_cells) - len(cells),
     )
+
+
+def _list_names(cells: Sequence[Cell]) -> str:
+    if not cells:
+        return ""
+    rows = dict.fromkeys(cell.row for cell in cells)
+    names = "".join(f"\n  {row.route}: {row.name}" for row in rows)
+    return f"; a pattern is a part of a cell's name, such as {cells[0].describe()!r}. The rows are:{names}"
 
 
 def _sort_rows(cells: list[Cell]) -> list[Cell]:
@@ -216,7 +219,7 @@ class _Planner:
         examples = [units[0] for units in self.kinds]
         routes = list(map(self._name_route, examples))
         names = name_rows(routes, examples, self._baseline.requests)
-        for units, name, former in zip(self.kinds, names, list_former_names(routes, examples), strict=True):
+        for units, name in zip(self.kinds, names, strict=True):
             example = units[0]
             row = Row(
                 caller=self._name_table(example.source),
@@ -227,9 +230,6 @@ class _Planner:
                 may_write=example.may_write,
                 count=len(units),
             )
-            if former != name:
-                former_row = msgspec.structs.replace(row, label=former.label, tag=former.tag, shapes=former.shapes)
-                row = msgspec.structs.replace(row, former=former_row)
             yield from self._list_cells(row, units)
 
     def _list_cells(self, row: Row, units: list[Unit]) -> Iterator[Cell]:

@@ -160,7 +160,7 @@ def test_label_says_what_a_script_or_a_long_statement_does():
     ]
 
 
-def send_renamed_requests(traffic):
+def send_similar_requests(traffic):
     for _ in range(3):
         for operation in ("fetch", "ack"):
             script = resp("EVALSHA", "fdacc35", "1", "jobs", operation)
@@ -171,17 +171,17 @@ def send_renamed_requests(traffic):
     return traffic
 
 
-@pytest.mark.parametrize(
-    ("former", "names"),
-    [
-        ("EVALSHA fdacc35 jobs", ["EVALSHA jobs (fetch)", "EVALSHA jobs (ack)"]),
-        ("GET price +1", ["PUBLISH prices +1"]),
-        ("MSETEX ?", ["MSETEX job:?", "MSETEX order:?"]),
-    ],
-)
-def test_former_name_selects_the_rows_that_have_replaced_it(former, names):
-    plan = send_renamed_requests(Traffic()).plan(f"worker to db: {former}: crash")
-    assert [cell.describe() for cell in plan.cells] == [f"worker to db: {name}: crash" for name in names]
+def test_unknown_name_is_an_error_that_lists_the_rows():
+    with pytest.raises(UsageError) as raised:
+        send_similar_requests(Traffic()).plan("worker to db: GET price +1: crash")
+    assert str(raised.value).splitlines()[1:] == [
+        "  worker to db: EVALSHA jobs (fetch)",
+        "  worker to db: EVALSHA jobs (ack)",
+        "  worker to db: PUBLISH prices +1",
+        "  worker to db: MSETEX job:?",
+        "  worker to db: MSETEX order:?",
+        "  db: restart",
+    ]
 
 
 @pytest.mark.parametrize(
@@ -190,7 +190,7 @@ def test_former_name_selects_the_rows_that_have_replaced_it(former, names):
 )
 def test_point_of_an_earlier_release_counts_all_requests_with_its_coarse_shape(point, text):
     fault = Fault(verb="lose-response", targets=(WORKER,), after=f"label {point}", at_us=0, tail_us=0)
-    assert [struck for _, struck in send_renamed_requests(Traffic(fault)).struck] == [text]
+    assert [struck for _, struck in send_similar_requests(Traffic(fault)).struck] == [text]
 
 
 def test_mistyped_pattern_is_an_error_even_if_another_matches():
