@@ -52,7 +52,7 @@ _COMPARED_FIELDS = {
     *("change", "doubt", "expected", "freeze_condition", "longer_word", "no_effect", "operation", "pattern"),
     *("progress", "role", "rules", "shard", "type"),
 }
-_REQUEST_FIELDS = {"error", "item", "label", "pattern", "result", "shape", "subject", "text"}
+_REQUEST_FIELDS = {"command", "error", "item", "label", "operation", "pattern", "result", "shape", "subject", "text"}
 _IDENTIFIER_STATES = ("role", "term", "commit", "voted_for", "voters", "suspects")
 _JSON_STRING = re.compile(r'"((?>[^"\\]|\\.)*+)("?)')  # a truncated value has no closing quote
 

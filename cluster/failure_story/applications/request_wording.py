@@ -16,8 +16,6 @@ _TEXT_CHARS_MAX = 90
 _RESULT_CHARS_MAX = 50
 _LABEL_CHARS_MAX = 30
 _HASH_CHARS = 6  # enough to tell tokens apart
-# One script can do all the work of a queue, as in `EVALSHA fdacc35 dramatiq ack`.
-_SCRIPT_OPERATION = re.compile(r"EVAL\w* \S+ \S+ ([a-z_]+)(?!\S)")
 # A statement's values say more than its lists of columns, so these go first.
 _COLUMN_LISTS = (
     re.compile(r"(?i)(?<=^select ).*?(?= from )"),
@@ -31,12 +29,12 @@ def label_request(request: RequestRecord, followed_id: str) -> str:
     words = request.text.split()[:2]
     if not request.access and len(request.shape.split()) > len(words):  # an older statement has no subject
         words = [request.text]
-    elif request.access == "control" and request.text.endswith(")"):  # `EXEC` lists its commands
+    elif request.command == "EXEC":  # its text lists the commands of its transaction
         words = words[:1]
     elif request.subject and request.subject not in request.shape.split()[:2]:  # as in `INSERT INTO orders`
         words[1:] = [request.subject]
-        if script := _SCRIPT_OPERATION.match(request.text):
-            words.append(script[1])
+        if request.operation:  # one script can do all the work of a queue
+            words.append(request.operation)
     label = abridge(" ".join(words), _LABEL_CHARS_MAX, followed_id)
     if has_id(request.text, followed_id) and not has_id(label, followed_id):
         return f"{label} {followed_id}"

@@ -10,6 +10,7 @@ A recording stores its events in batches, and the functions here accept or rejec
 import math
 from collections.abc import Iterable, Sequence
 from itertools import accumulate
+from operator import attrgetter
 from typing import Final
 
 from msgspec.structs import astuple
@@ -32,6 +33,9 @@ TEXT_CHARS_MAX: Final = VALUE_BYTES_MAX + 4_096
 
 _SERVER_PORTS_MAX = 128
 _ROLES = frozenset(map(str, Role))
+_get_request_texts = attrgetter(
+    "source", "target", "text", "shape", "result", "subject", "item", "command", "operation"
+)
 
 
 def validate_batch(
@@ -87,11 +91,7 @@ def _is_within_bounds(event: e.Event) -> bool:
                 for record in records
             )
         case traffic.RequestsLogged(records=requests):
-            parts = (
-                (each.source, each.target, each.text, each.shape, each.result, each.subject, each.item)
-                for each in requests
-            )
-            return all(max(map(len, part)) <= traffic.BODY_CHARS_MAX for part in parts)
+            return all(max(map(len, _get_request_texts(each))) <= traffic.BODY_CHARS_MAX for each in requests)
         case traffic.StderrLogged(lines=lines):
             return all(len(line.text) <= traffic.STDERR_CHARS_MAX for line in lines)
         case reported_state.StateReported(fields=fields, log=log):

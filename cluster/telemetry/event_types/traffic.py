@@ -268,6 +268,9 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         point_key, occurrence: The point of its write (see `cluster.user_systems.application.points`), or "" and 0.
         coarse_shape: See `cluster.user_systems.decoding`. It is "" if it equals `shape`.
         script_hash: The start of the hash of the Lua script that it sends, as in the shape of a later `EVALSHA`.
+        command: The Redis command, the HTTP method or the first keyword of SQL, in upper case.
+        operation: See `cluster.user_systems.decoding`. Most requests have "".
+        http_status: The status of an HTTP response, or 0.
     """
 
     id: int
@@ -295,6 +298,9 @@ class RequestRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
     occurrence: int = 0
     coarse_shape: str = ""
     script_hash: str = ""
+    command: str = ""
+    operation: str = ""
+    http_status: int = 0
 
     @property
     def may_write(self) -> bool:
@@ -496,7 +502,7 @@ class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
         witness: If the workload's checker found a violation, the operations that prove it.
         notes: Advice and remarks for the report.
         metrics: Measurements by name, such as "latency_p99_ms". A name ends with its unit if it has one.
-        cited: The operations in `witness`, as data. Empty in a recording from an earlier release.
+        cited: The operations in `witness`, as data.
         warnings: The warnings of the whole run, which the event log may no longer have.
         work: The results of an application's requests.
         hint: The next step for an application whose run is vacuous.

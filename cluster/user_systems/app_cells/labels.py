@@ -15,8 +15,7 @@ _SHAPE_CHARS_MAX: Final = 30  # about what a row has room for at 80 columns
 _SCRIPT_COMMANDS_MAX: Final = 2  # leaves room for the key
 _SQL_KEYWORDS: Final = ("AND", "AS", "BY", "FROM", "IN", "IS", "NOT", "ON", "OR", "WHERE")  # they name nothing
 _WORD: Final = re.compile(r"\b(?!\d+\b)\w\w+")
-_OPERATION: Final = re.compile(r" \(([^()]+)\)$")
-_SCRIPT_CALL: Final = re.compile(r"EVAL(?:SHA)?(?:_RO)?")
+_SCRIPT_CALLS: Final = ("EVAL", "EVAL_RO", "EVALSHA", "EVALSHA_RO")
 _SCRIPT_COMMANDS: Final = re.compile(r"<([\w,]+)>")
 _SQL_PREAMBLES: Final = ("WITH", "BEGIN", "START", "SAVEPOINT")  # the verb comes later
 # allow(prose): parses SQL
@@ -37,9 +36,9 @@ def name_rows(routes: Sequence[str], units: Sequence[Unit], requests: Iterable[R
     operations = []
     for unit in units:
         main = _choose_main(unit)
-        shape, operation = _split_operation(main)
-        labels.append(_name_unit(unit, _explain(replace(main, shape=shape), scripts, has_operation=bool(operation))))
-        operations.append(operation)
+        shape = main.shape.replace(f" ({main.operation})", "") if main.operation else main.shape  # the tag has it
+        labels.append(_name_unit(unit, _explain(replace(main, shape=shape), scripts)))
+        operations.append(main.operation)
     words = _choose_words(list(zip(routes, labels, operations, strict=True)), units)
     names = []
     for label, operation, word in zip(labels, operations, words, strict=True):
@@ -69,22 +68,15 @@ def _choose_main(unit: Unit) -> RequestRecord:
     return stored[-1] if stored else unit.main
 
 
-def _split_operation(request: RequestRecord) -> tuple[str, str]:
-    found = _OPERATION.search(request.shape) if request.coarse_shape else None
-    if found:
-        return request.shape[: found.start()], found[1]
-    return request.shape, ""
-
-
-def _explain(request: RequestRecord, scripts: Mapping[str, str], *, has_operation: bool) -> str:
+def _explain(request: RequestRecord, scripts: Mapping[str, str]) -> str:
     """Name a statement by what it does, even if its first words do not say that."""
-    command, *rest = request.shape.split()
-    if _SCRIPT_CALL.fullmatch(command) and rest:
-        script, *key = rest
-        calls = "" if has_operation else _summarize_script(scripts.get(script, script))
-        if calls or key or has_operation:  # otherwise there is only the hash
-            return " ".join(filter(None, (command, calls, *key)))
-    if command.upper().rstrip(";") in _SQL_PREAMBLES and request.subject:
+    arguments = request.shape.split()[1:]
+    if request.command in _SCRIPT_CALLS and arguments:
+        script, *key = arguments
+        calls = "" if request.operation else _summarize_script(scripts.get(script, script))
+        if calls or key or request.operation:  # otherwise there is only the hash
+            return " ".join(filter(None, (request.command, calls, *key)))
+    if request.command in _SQL_PREAMBLES and request.subject:
         if write := _SQL_WRITE.search(request.shape):
             return f"{write[0]} {request.subject}"
         if request.access != "write":

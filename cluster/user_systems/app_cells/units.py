@@ -51,8 +51,7 @@ class Unit:
     @property
     def ending(self) -> str:
         """The word that ends a transaction of SQL, or "". `EXEC` says nothing, because nearly no `MULTI` is undone."""
-        word = self.last.shape.partition(" ")[0].upper().rstrip(";")
-        return word if self.last.access == "control" and word != "EXEC" else ""
+        return self.last.command if self.last.access == "control" and self.last.command != "EXEC" else ""
 
     @property
     def is_answered(self) -> bool:

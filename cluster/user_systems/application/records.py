@@ -84,6 +84,8 @@ class ConnectionRecords:
             occurrence=point.occurrence,
             coarse_shape=request.coarse_shape,
             script_hash=request.script_hash,
+            command=request.command,
+            operation=request.operation,
         )
         self._records[request.number] = record
         self._queue.add(record)
@@ -94,8 +96,14 @@ class ConnectionRecords:
         number = event.request.number
         if number not in self._records:
             return
-        record = self._records[number]
-        record = replace(record, ended_us=now_us, result=event.result, is_error=event.is_error, loss=loss)
+        record = replace(
+            self._records[number],
+            ended_us=now_us,
+            result=event.result,
+            is_error=event.is_error,
+            http_status=event.http_status,
+            loss=loss,
+        )
         if event.kind != "answered":
             self._update(number, record)
             return

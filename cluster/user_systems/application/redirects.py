@@ -1,6 +1,5 @@
 """Finds the redirects that stand for an error, as those to a login or a maintenance page do."""
 
-import re
 from collections import defaultdict
 from collections.abc import Iterable
 from itertools import dropwhile
@@ -9,13 +8,12 @@ from typing import Final
 from cluster.telemetry.event_types.traffic import RequestRecord
 from cluster.user_systems.application.kinds import RECURRING_MIN
 
-_HTTP_REQUEST: Final = re.compile(r"[A-Z]+ /")
-_REDIRECTS: Final = ("301", "302", "303", "307", "308")  # 304 only says that the caller's copy is current
+_REDIRECTS: Final = (301, 302, 303, 307, 308)  # 304 only says that the caller's copy is current
 _LASTING_MIN: Final = 5  # fewer redirects in a row can be chance, or a driver's last steps after it has logged out
 
 
 def is_redirect(request: RequestRecord) -> bool:
-    return bool(_HTTP_REQUEST.match(request.shape)) and request.result.startswith(_REDIRECTS)
+    return request.http_status in _REDIRECTS
 
 
 def describe_lasting_redirect(requests: Iterable[RequestRecord]) -> str:

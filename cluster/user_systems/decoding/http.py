@@ -77,6 +77,7 @@ class HttpDecoder:
             item=path if path != subject else "",  # without an ID, it may be a collection
             is_whole=is_whole(text),
             coarse_shape=shape,
+            operation=operation,
             is_housekeeping=operation in _HEALTH_OPERATIONS,
         )
         request = self._reporter.report_request(
@@ -94,7 +95,7 @@ class HttpDecoder:
                 self._report_request(None)  # a server can reject a request without waiting for its body
             request, method = self._pending.popleft()
             outcome = _classify_status(status)
-            self._reporter.begin_response(request, str(status), outcome)
+            self._reporter.begin_response(request, status, outcome)
             headers = yield from _read_headers(stream)
             is_tunnel = status == 101 or (method == b"CONNECT" and status < 300)
             has_body = not (is_tunnel or method == b"HEAD" or status in (204, 304))
@@ -107,7 +108,7 @@ class HttpDecoder:
             result = f"{status} {shown}"
             if outcome == "ok" and (status == 204 or _is_empty(body, headers)):
                 outcome = "empty"
-            self._reporter.end_response(request, result, str(status), outcome)
+            self._reporter.end_response(request, result, str(status), outcome, http_status=status)
             if is_tunnel:
                 return
 

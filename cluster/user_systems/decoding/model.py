@@ -43,6 +43,7 @@ class Description(NamedTuple):
     old_shape: str = ""
     coarse_shape: str = ""
     script_hash: str = ""
+    operation: str = ""
     is_housekeeping: bool = False
 
 
@@ -63,11 +64,17 @@ class Request(Struct, frozen=True):
     old_shape: str = ""  # what the patterns of repros up to format 12 expect, if that differs
     coarse_shape: str = ""
     script_hash: str = ""
+    operation: str = ""
     # It shows no work either, like a pool's reset. But a fault can strike it, and may then cause a retry of the work.
     is_housekeeping: bool = False
     # Set only if the shape has a secret. They are for matching patterns, and are never shown or stored.
     unmasked_shape: str = ""
     unmasked_coarse_shape: str = ""
+
+    @property
+    def command(self) -> str:
+        """Every decoder begins a shape with it."""
+        return self.shape.partition(" ")[0].rstrip(";").upper()
 
     @property
     def shows_work(self) -> bool:
@@ -92,6 +99,7 @@ class RequestEvent(Struct, frozen=True):
     outcome: Outcome | None = None
     is_whole: bool = False  # the result
     transaction: int | None = None  # once it is answered: the number of its transaction's first request
+    http_status: int = 0
 
     @property
     def is_error(self) -> bool:
@@ -140,6 +148,7 @@ class Reporter:
             old_shape=self._clean(description.old_shape),
             coarse_shape=self._clean(description.coarse_shape) if description.coarse_shape != description.shape else "",
             script_hash=description.script_hash,
+            operation=self._clean(description.operation),
             is_housekeeping=description.is_housekeeping,
         )
         if MASK in shape:
@@ -149,27 +158,36 @@ class Reporter:
         self.events.append(RequestEvent("sent", request))
         return request
 
-    def begin_response(self, request: Request, status: str = "", outcome: Outcome | None = None) -> None:
+    def begin_response(self, request: Request, http_status: int = 0, outcome: Outcome | None = None) -> None:
         if request.number > self._responding_number:
             self._responding_number = request.number
-            self.events.append(RequestEvent("responding", request, status, status, outcome))
+            status = str(http_status or "")
+            self.events.append(RequestEvent("responding", request, status, status, outcome, http_status=http_status))
 
     def begin_response_out_of_order(self, request: Request) -> None:
         """Begin the response to the newest request, although earlier ones may still be waiting."""
         self.events.append(RequestEvent("responding", request))
 
     def end_response(
-        self, request: Request, result: str, status: str, outcome: Outcome, transaction: int | None = None
+        self,
+        request: Request,
+        result: str,
+        status: str,
+        outcome: Outcome,
+        transaction: int | None = None,
+        *,
+        http_status: int = 0,
     ) -> None:
         """Report the end of a response that has begun."""
         status = self._clean(status)
         shown = self._clean(result) if self._keeps_values else status
         is_result_whole = is_whole(result) and _has_kept_all(shown, result)
-        self.events.append(RequestEvent("answered", request, shown, status, outcome, is_result_whole, transaction))
+        event = RequestEvent("answered", request, shown, status, outcome, is_result_whole, transaction, http_status)
+        self.events.append(event)
 
     def _sanitize(self, text: str) -> str:
         text = mask_passwords(text, self._passwords).strip()
-        return text if text.isprintable() else escape_line(text)  # escaping is slow, and each request has six texts
+        return text if text.isprintable() else escape_line(text)  # escaping is slow, and each request has many texts
 
     def _clean(self, text: str) -> str:
         return text and shorten(self._sanitize(text), TEXT_CHARS_MAX)

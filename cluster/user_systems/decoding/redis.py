@@ -145,6 +145,7 @@ class RedisDecoder:
             is_whole=is_whole(text),
             coarse_shape=coarse_shape,
             script_hash=command.script_hash,
+            operation=command.operation,
             is_housekeeping=all(map(_is_housekeeping, executed)),
         )
         request = self._reporter.report_request(

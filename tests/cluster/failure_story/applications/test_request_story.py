@@ -142,10 +142,10 @@ def test_outage_in_which_a_job_gives_up_is_linked_without_a_failed_request():
     assert list(map(open_story(requests).choice.rate, outages)) == [Link.ENDED_TRAIL, Link.NONE]
 
 
-@pytest.mark.parametrize(("argument", "label"), [("ack", "EVALSHA jobs ack"), ("ab12", "EVALSHA jobs")])
-def test_label_of_a_script_has_its_operation(argument, label):
-    call = build(1, f"EVALSHA fdacc35 jobs {argument} 7", shape="EVALSHA fdacc35 jobs", subject="jobs", access="call")
-    assert label_request(call, "") == label
+@pytest.mark.parametrize(("operation", "label"), [("ack", "EVALSHA jobs ack"), ("", "EVALSHA jobs")])
+def test_label_of_a_script_has_its_operation(operation, label):
+    call = build(1, "EVALSHA fdacc35 jobs ack 7", shape="EVALSHA fdacc35 jobs", subject="jobs", access="call")
+    assert label_request(replace(call, operation=operation), "") == label
 
 
 def test_shortened_text_keeps_the_id_and_cuts_no_other_one():

@@ -1,12 +1,16 @@
 """A connection can end, be struck or stop making sense at any byte."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.user_systems.application.kinds import Route
+from cluster.user_systems.application.requests import RequestLog
 from cluster.user_systems.application.work import WorkTally
 from tests.cluster.user_systems.application.stage import Stage
-from tests.cluster.user_systems.decoding.conversations import CLIENT, CONVERSATIONS, decode, post
+from tests.cluster.user_systems.decoding.conversations import CLIENT, CONVERSATIONS, decode, post, resp
+
+REDIRECT = b"HTTP/1.1 302 Found\r\nContent-Length: 0\r\n\r\n"
 
 
 def test_fault_can_strike_the_last_response_that_can_be_decoded():
@@ -47,3 +51,22 @@ def test_old_repro_counts_all_operations_of_a_path_as_one_kind():
     [event] = decode([(CLIENT, post("/rpc", '{"jsonrpc": "2.0", "method": "ping"}'))])
     tally.begin(Route("n2", "n1.http"), event.request, 1)
     assert [(kind.shape, kind.purpose) for kind in tally.summarize(2).kinds] == [("POST /rpc", "real")]
+
+
+@pytest.mark.parametrize("keeps_values", [True, False])
+@pytest.mark.parametrize(
+    ("sent", "received", "expected"),
+    [
+        (post("/rpc", '{"jsonrpc": "2.0", "method": "pay"}'), REDIRECT, ("POST", "pay", 302)),
+        (post("/rpc", '{"jsonrpc": "2.0", "method": "made_up"}'), REDIRECT, ("POST", "***", 302)),
+        (resp("evalsha", "fdacc35", "1", "jobs", "ack"), b":302\r\n", ("EVALSHA", "ack", 0)),
+        (resp("EVALSHA", "fdacc35", "1", "lock", "alice"), b":1\r\n", ("EVALSHA", "", 0)),
+    ],
+)
+def test_record_has_the_facts_of_its_request_without_values_or_secrets(keeps_values, sent, received, expected):
+    log = RequestLog(WorkTally(()), is_recording=True, keeps_values=keeps_values, passwords=("made_up",))
+    reader = log.open(Route("n2", "n1.client"), lambda *_: None)
+    reader.read_sent(sent, 1)
+    reader.read_received(received, 2)
+    [record] = log.take(3)[0].records
+    assert (record.command, record.operation, record.http_status) == expected

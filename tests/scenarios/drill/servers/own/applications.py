@@ -54,6 +54,8 @@ def build_record(kind, sent_s, ended_s=0.0, result="", **fields):
     subject = kind.label.split()[1]
     times_us = round(sent_s * 1e6), round(ended_s * 1e6)
     fields = {"is_error": bool(result), "access": "write", "subject": subject} | fields
+    if subject.startswith("/") and result[:3].isdigit():
+        fields["http_status"] = int(result[:3])
     return RequestRecord(next(_IDS), 1, caller, target, kind.label, kind.label, *times_us, result, **fields)
 
 
