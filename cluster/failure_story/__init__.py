@@ -2,8 +2,7 @@
 
 How a line gets onto the screen, with "1.6 s  n0 loses power" as the example:
 
-1. The run emits `FaultBegan` and `CrashObserved`, and `records` keeps them with the history. `legacy` reads the same
-   facts from the text of older recordings.
+1. The run emits `FaultBegan` and `CrashObserved`, and `records` keeps them with the history.
 2. `proofs` describes the operations or states that violate a check: the *proof*. `processes` does so for exits,
    and the package `applications` for an application's check, with what else can explain such a check.
 3. `context` replays the events, and makes a line of each fault and restart. `roles` does so for roles and states.

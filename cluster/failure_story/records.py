@@ -7,7 +7,6 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId
-from cluster.failure_story import legacy
 from cluster.telemetry import events
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.event_types.reported_state import StateReported, StateViolated
@@ -55,7 +54,6 @@ class StoryRecords:
         self._completed = deque[Operation](maxlen=_RECORDS_MAX)
         self._pending: dict[int, HistoryLine] = {}
         self._epochs: dict[NodeId, int] = {}  # of each node's last state
-        self._has_crash_events = False
         self._message_faults: set[int] = set()  # the IDs of the faults that affected a message, and 0 for any other
         self._lacks_messages = False
         for item in items:
@@ -68,7 +66,6 @@ class StoryRecords:
             case HistoryLine() if item.process in self._pending:
                 self._completed.append(Operation(self._pending.pop(item.process), item))
             case traffic.CrashObserved():
-                self._has_crash_events = True
                 self.crashes.append(item)
             case traffic.MilestoneReached():
                 self.milestones.append(item)
@@ -99,7 +96,7 @@ class StoryRecords:
             case StateViolated():
                 self.state_violations.setdefault(item.check_name, item)
             case traffic.RunChecked():
-                self.result = legacy.read_witness(item)
+                self.result = item
             case _ if isinstance(item, _CONTEXT_EVENTS):
                 self.context.append(item)
 
@@ -116,8 +113,6 @@ class StoryRecords:
             self.dead_threads.feed(line.at_us, line.node, line.text)
             if not self.violations and names_error(line.text):
                 self.logged_errors.append(line)
-        if not self._has_crash_events:
-            self.crashes += legacy.read_disk_lines(lines)
 
     def may_have_dropped(self, fault_id: int) -> bool:
         """Return False if all messages of a run of message nodes are recorded, and the fault affected none of them."""

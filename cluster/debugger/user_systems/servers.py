@@ -6,14 +6,13 @@ A server's traffic is not decoded, so nothing here links an operation or a log l
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from cluster.core.types import NodeId
+from cluster.core.types import MS, Micros, NodeId
 from cluster.debugger.answers.claim_builders import build_turn_claim
 from cluster.debugger.answers.claims import Claim, ProofItem
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.user_systems.exchanges import Period
-from cluster.failure_story.legacy import parse_row
 from cluster.failure_story.missed_writes import list_missed_writes
-from cluster.telemetry.event_types.traffic import ALL_CLIENTS, BODY_CHARS_MAX, StderrLine
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, BODY_CHARS_MAX, CitedOperation, RunChecked, StderrLine
 from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.tracing.observed import Noted
@@ -22,6 +21,7 @@ from cluster.text.plaintext import mask_controls
 
 ServerEvent = StderrLine | SuspicionChanged | HistoryLine
 _OUTCOMES: Final = {"invoke": "invoked", "fail": "failed", "info": "outcome unknown"}
+_START_ERROR_US: Final[Micros] = MS  # a migrated witness has rounded times
 
 
 def build_note(event: ServerEvent) -> tuple[str, Noted]:
@@ -50,20 +50,25 @@ def _list_history(trace: RunTrace) -> list[tuple[Turn, HistoryLine]]:
     return [(turn, note.operation) for turn, note in select_notes(trace.turns, "history") if note.operation]
 
 
-def locate_witness(trace: RunTrace, rows: Sequence[str], step: int) -> tuple[list[Claim], Period]:
+def locate_witness(trace: RunTrace, result: RunChecked, step: int) -> tuple[list[Claim], Period]:
     """Put each row at the step at which its operation ended, or else at `step`. Also return the period of the rows."""
     history = _list_history(trace)
+    steps_by_row = {each.row: _find_steps(history, each) for each in result.cited}
     claims: list[Claim] = []
-    located: list[int] = []
-    for row in rows:
-        steps = []
-        if start := parse_row(row):
-            own = [(turn, line) for turn, line in history if f"c{line.process}" == start.client]
-            began = (i for i, (turn, line) in enumerate(own) if line.kind == "invoke" and start.is_at(turn.at_us))
-            steps = [turn.step for turn, _ in own[next(began, len(own)) :][:2]]
-        located += steps
-        claims.append(ProofItem(max(steps, default=step), "", mask_controls(row.strip())))
+    for row, text in enumerate(result.witness):
+        claims.append(ProofItem(max(steps_by_row.get(row, ()), default=step), "", mask_controls(text.strip())))
+    located = [each for steps in steps_by_row.values() for each in steps]
     return claims, Period(min(located, default=0), max(located, default=step))
+
+
+def _find_steps(history: Sequence[tuple[Turn, HistoryLine]], cited: CitedOperation) -> list[int]:
+    """Return the steps at which an operation began and ended, as far as the trace has them."""
+    own = [(turn, line) for turn, line in history if f"c{line.process}" == cited.client]
+    errors_us = {i: abs(turn.at_us - cited.invoked_us) for i, (turn, line) in enumerate(own) if line.kind == "invoke"}
+    nearest = min(errors_us, key=errors_us.__getitem__, default=None)
+    if nearest is None or errors_us[nearest] >= _START_ERROR_US:
+        return []
+    return [turn.step for turn, _ in own[nearest : nearest + 2]]
 
 
 def locate_outage(trace: RunTrace, step: int) -> tuple[list[Claim], Period]:

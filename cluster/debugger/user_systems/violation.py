@@ -86,7 +86,7 @@ def explain_observed_violation(trace: RunTrace, evidence: Evidence, violation: V
         if evidence.result is None:
             claims = [EvidenceMissing(step, LogGap.NOT_CHECKED, 0)]
         elif trace.protocols.server_names:
-            claims, period = locate_witness(trace, evidence.result.witness, violation.step)
+            claims, period = locate_witness(trace, evidence.result, violation.step)
         else:
             claims, period = explain_witness(trace, evidence, violation.step)
     elif violation.invariant == _DURABILITY_CHECK:

@@ -36,7 +36,6 @@ from cluster.debugger.user_systems.exchanges import (
     outcome_step,
     record_of,
 )
-from cluster.debugger.user_systems.legacy_witness import cite_from_text
 from cluster.telemetry.event_types.traffic import CitedOperation
 from cluster.text.plaintext import mask_controls
 
@@ -64,9 +63,8 @@ def explain_witness(trace: RunTrace, evidence: Evidence, violation_step: int) ->
     """Return the rows of the witness, each followed by its details, and the period that its operations span."""
     assert evidence.result is not None, "the final checks have run"
     rows = evidence.result.witness
-    cited = evidence.result.cited or tuple(cite_from_text(trace, rows))
     logged_ids = sorted(sent.number for turn in trace.turns for sent in turn.sent)
-    operations = {each.row: _locate(trace, each, logged_ids) for each in cited}
+    operations = {each.row: _locate(trace, each, logged_ids) for each in evidence.result.cited}
     claims: list[Claim] = []
     for row, text in enumerate(rows):
         observation = mask_controls(text.strip())

@@ -5,7 +5,7 @@ Opening a file scans it once and builds an index of the frames. The events stay 
 example, decodes only the frame that holds event 500.
 
 A damaged frame is skipped, and a truncated file is read up to its last complete frame. `Recording.damage_warning`
-reports what is missing.
+reports what is missing. The events of an older release are migrated (see `cluster.telemetry.migrations`).
 """
 
 import bisect
@@ -13,10 +13,12 @@ import os
 from collections import Counter
 from collections.abc import Iterator
 from functools import cached_property
+from itertools import chain
 from pathlib import Path
 from typing import BinaryIO
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX, Micros, NodeId
@@ -31,8 +33,10 @@ from cluster.net.framing import HEADER_BYTES
 from cluster.reports.skips import INCOMPLETE_FILE, RunWarning, Skips
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.event_types.event_validation import find_batches_with_wrong_times, validate_batch
+from cluster.telemetry.event_types.traffic import CrashObserved, RunChecked
 from cluster.telemetry.events import Event, LabClosed, LabOpened
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.migrations import add_crashes, cite_witness
 from cluster.telemetry.replay.chapters import ChapterEventFilter, build_outline
 from cluster.telemetry.replay.outline import Outline
 from cluster.text.input_files import RejectedFile, open_file
@@ -73,6 +77,8 @@ class _Index:
         self.offset = offset
         self.excluded_offsets = excluded_offsets
         self.frames: list[FrameIndexEntry] = []
+        self.migrated: dict[int, tuple[Event, ...]] = {}  # by offset, if the migration depended on earlier frames
+        self.has_crash_events = False
         self.histories: list[int] = []  # the offsets of client history frames
         self.turns: list[int] = []  # the offsets of the debugger's trace frames
         self.chapter_events: list[int] = []  # the numbers of the events from which chapters are built
@@ -155,6 +161,7 @@ class Recording:
         self._histories: list[int] = []  # the offsets of client history frames
         self._turns: list[int] = []  # the offsets of trace report frames
         self._chapter_events: list[int] = []
+        self._migrated: dict[int, tuple[Event, ...]] = {}
         self.is_complete = True  # whether the file is undamaged and includes the end of the lab
         self._skips = Skips()
         self._cached: tuple[int, tuple[Event, ...]] = (-1, ())
@@ -173,6 +180,7 @@ class Recording:
                 break
             index = _Index(start, index.excluded_offsets | implausible)
         self.frames = index.frames
+        self._migrated = index.migrated
         self.damaged = index.damaged
         self.history_gaps = index.holes
         self._histories = index.histories
@@ -228,10 +236,28 @@ class Recording:
                 # A second bad frame, and no frame start follows. Stop, because the garbage may be a gigabyte long.
                 index.stop_reason = f"recording is damaged at offset {index.offset}: playback stops there"
                 after = size
+            if content is not None and content.events:
+                content = replace(content, events=self._migrate(content.events, index))
             if not index.stop_reason:
                 index.add_frame(content, after, may_hold_history=not events_only)
             index.offset = after
         return index.implausible_frames()
+
+    def _migrate(self, events: tuple[Event, ...], index: _Index) -> tuple[Event, ...]:
+        """Apply the migrations that depend on earlier frames. `decode_frame` has applied the others."""
+        index.has_crash_events |= any(isinstance(event, CrashObserved) for event in events)
+        migrated = list(events if index.has_crash_events else add_crashes(events))
+        for position, event in enumerate(migrated):
+            if isinstance(event, RunChecked):
+                earlier = chain.from_iterable(map(self._decode_events, index.frames))
+                migrated[position] = cite_witness(event, chain(earlier, migrated[:position]))
+        if tuple(migrated) != events:
+            index.migrated[index.offset] = tuple(migrated)
+        return tuple(migrated)
+
+    def _decode_events(self, frame: FrameIndexEntry) -> tuple[Event, ...]:
+        content = decode_frame(self._read_frame_body(frame.offset))
+        return content.events if content is not None else ()
 
     def _next_frame_after(self, offset: int) -> int | None:
         """Return the offset of the next frame whose body begins at or after `offset`, or None."""
@@ -274,8 +300,8 @@ class Recording:
         frame_index = bisect.bisect_right(self.frames, number, key=lambda frame: frame.first_event) - 1
         cached = self._cached
         if cached[0] != frame_index:
-            content = decode_frame(self._read_frame_body(self.frames[frame_index].offset))
-            cached = self._cached = (frame_index, content.events if content is not None else ())
+            frame = self.frames[frame_index]
+            cached = self._cached = (frame_index, self._migrated.get(frame.offset) or self._decode_events(frame))
         return cached[1][number - self.frames[frame_index].first_event]
 
     def events(self, first: int, last: int) -> Iterator[Event]:

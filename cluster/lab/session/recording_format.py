@@ -30,9 +30,9 @@ from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.telemetry.control import ControlMessage, EventBatch, HistoryBatch, TraceBatch
-from cluster.telemetry.event_types.legacy import upgrade_event
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.migrations import migrate_event
 from cluster.text.input_files import RECORDING_MAGIC
 
 VERSION: Final = 1
@@ -131,7 +131,7 @@ def decode_frame(body: bytes) -> FrameContent | None:
     except ProtocolError:
         return _decode_known_events(body)
     if isinstance(message, EventBatch):
-        return FrameContent(events=tuple(map(upgrade_event, message.events)))
+        return FrameContent(events=tuple(map(migrate_event, message.events)))
     if isinstance(message, TraceBatch):
         return FrameContent(trace_batch=message)
     return FrameContent(history_lines=message.lines) if isinstance(message, HistoryBatch) else None
@@ -161,7 +161,7 @@ def _decode_known_events(body: bytes) -> FrameContent | None:
             if new := _unknown_type_name(_ITEMS_DECODER.decode(item)[0], KNOWN_EVENT_TAGS):
                 unknown.append(new)
             else:
-                events.append(upgrade_event(_EVENT_DECODER.decode(item)))
+                events.append(migrate_event(_EVENT_DECODER.decode(item)))
     except (*UNDECODABLE, ValueError, IndexError):
         return None
     return FrameContent(events=tuple(events), unknown_types=tuple(unknown))

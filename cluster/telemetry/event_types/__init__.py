@@ -1,1 +1,1 @@
-"""Defines the events and their fields, and reads those of older recordings. `telemetry.events` is their union."""
+"""Defines the events and their fields. `telemetry.events` is their union."""

@@ -32,7 +32,7 @@ from cluster.core.raft import ready
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Persisted, ProcessResumed, Tick
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.event_types.legacy import upgrade_report
+from cluster.telemetry.migrations import migrate_report
 from cluster.telemetry.tracing.gossip_trace import DetectorUpdate, GossipUpdate, is_plausible
 from cluster.telemetry.tracing.input_kinds import START, TRACE_STARTED
 from cluster.telemetry.tracing.turns import FIELDS, TraceReport, Value
@@ -199,7 +199,7 @@ def _decode_turn(packed: _EncodedTurn) -> TurnReport:
         if packed.input_type in (START, TRACE_STARTED)
         else _INPUT_DECODERS[packed.input_type].decode(packed.input)
     )
-    reports = tuple([upgrade_report(_RAFT_EVENT_DECODERS[kind].decode(raw)) for kind, raw in packed.raft_events])
+    reports = tuple([migrate_report(_RAFT_EVENT_DECODERS[kind].decode(raw)) for kind, raw in packed.raft_events])
     gossip_reports = [_GOSSIP_EVENT_DECODERS[kind].decode(raw) for kind, raw in packed.gossip_events]
     if not all(map(is_plausible, gossip_reports)):
         raise ProtocolError("malformed step report: invalid gossip or failure detector state")

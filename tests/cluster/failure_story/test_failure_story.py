@@ -15,6 +15,7 @@ from cluster.telemetry import events
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.event_types.reported_state import StateFact, StateReported, StateViolated
 from cluster.telemetry.history.history_line import HistoryLine
+from cluster.telemetry.migrations import add_crashes
 
 NODES = ("n1", "n2", "n3")
 OPENED = build_opened_event(run="sim", seed=0, nodes=NODES, voters=NODES, policy=Policy())
@@ -120,18 +121,16 @@ def lose(at_ms, *changes, node="n1", point=""):
 
 POINT = "between writing `a` and syncing it"
 OLD_LINES = (f"stopped {POINT}", "lost: write pid, from 0.1000 s", "lost: write a, from 5.8000 s")
+OLD_LOG = traffic.StderrLogged(6000 * MS, tuple(traffic.StderrLine(6000 * MS, "n1", f"[disk] {x}") for x in OLD_LINES))
 
 
 @pytest.mark.parametrize(
-    "record",
-    [
-        lose(6000, (100, "write pid"), (5800, "write a"), point=POINT),
-        traffic.StderrLogged(6000 * MS, tuple(traffic.StderrLine(6000 * MS, "n1", f"[disk] {x}") for x in OLD_LINES)),
-    ],
+    "events",
+    [[lose(6000, (100, "write pid"), (5800, "write a"), point=POINT)], add_crashes([OLD_LOG])],
     ids=["fields", "released text"],
 )
-def test_power_loss_names_its_point_and_the_change_of_the_write(record):
-    assert tell("acked", *LOST, *fault(1, 6000, 7000, "power n1 for 1s"), record)[2:4] == [
+def test_power_loss_names_its_point_and_the_change_of_the_write(events):
+    assert tell("acked", *LOST, *fault(1, 6000, 7000, "power n1 for 1s"), *events)[2:4] == [
         "6.0 s  n1 loses power between writing `a` and syncing it",
         "6.0 s  n1 loses the unsynced 'write a', and 1 other change",
     ]

@@ -1,18 +1,28 @@
 """Events of older recordings get their codes and fields from the text that those releases wrote."""
 
-import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import Role
-from cluster.lab.session.recording import Recording
-from cluster.telemetry.event_types.legacy import upgrade_event, upgrade_report
+from cluster.telemetry.event_types.traffic import CrashObserved, RequestRecord, RequestsLogged, RunChecked
 from cluster.telemetry.event_types.violations import ViolationDetail
-from cluster.telemetry.events import RECORDER, CheckStatusChanged, CommandDone, RoleReported, VoteReported
+from cluster.telemetry.events import RECORDER, CheckStatusChanged, CommandDone, LabOpened, RoleReported, VoteReported
+from cluster.telemetry.migrations import cite_witness, migrate_event, migrate_report
+from tui.cli.lab.replay import open_recording
+
+RELEASED = Path(__file__).parents[2] / "released"
+
+
+def read_sample(name, kind):
+    with closing(open_recording(str(RELEASED / name))) as recording:
+        return [event for event in recording.events(0, recording.event_count) if isinstance(event, kind)]
+
 
 ROLE_CHANGES = [
     ("precandidate", 0, "first election", RoleReason(RoleEvent.ELECTION_TIMEOUT)),
@@ -72,14 +82,14 @@ def test_examples_cover_every_code():
 
 @pytest.mark.parametrize(("role", "term", "text", "expected"), ROLE_CHANGES)
 def test_role_change_gets_its_cause(role, term, text, expected):
-    assert upgrade_event(RoleReported("n1", 0, role, term, None, text)).cause == expected
-    assert upgrade_report(RoleChanged(Role(role), term, None, text)).cause == expected
+    assert migrate_event(RoleReported("n1", 0, role, term, None, text)).cause == expected
+    assert migrate_report(RoleChanged(Role(role), term, None, text)).cause == expected
 
 
 @pytest.mark.parametrize(("text", "expected"), VOTES)
 def test_vote_gets_its_cause(text, expected):
-    assert upgrade_event(VoteReported("n1", 0, "n2", 9, False, False, text)).cause == expected
-    assert upgrade_report(VoteDecided("n2", 9, False, False, text)).cause == expected
+    assert migrate_event(VoteReported("n1", 0, "n2", 9, False, False, text)).cause == expected
+    assert migrate_report(VoteDecided("n2", 9, False, False, text)).cause == expected
 
 
 @pytest.mark.parametrize(
@@ -103,27 +113,22 @@ def test_vote_gets_its_cause(text, expected):
     ],
 )
 def test_violation_gets_its_detail(evidence, expected):
-    assert upgrade_event(CheckStatusChanged(0, "any check", "violated", evidence, 1)).detail == expected
+    assert migrate_event(CheckStatusChanged(0, "any check", "violated", evidence, 1)).detail == expected
 
 
 def test_recorded_cause_takes_precedence_over_the_text():
     event = RoleReported(
         "n1", 0, "candidate", 2, None, "n2 hands over", RoleReason(RoleEvent.PRE_VOTE_WON, ("n1", "n3"))
     )
-    assert upgrade_event(event) == event
+    assert migrate_event(event) == event
 
 
 def test_unknown_text_leaves_the_cause_unset():
-    assert upgrade_event(RoleReported("n1", 0, "follower", 2, None, "something else")).cause is None
+    assert migrate_event(RoleReported("n1", 0, "follower", 2, None, "something else")).cause is None
 
 
-def test_reader_fills_in_every_cause_of_a_released_recording(tmp_path):
-    sample = Path(__file__).parents[3] / "released" / "dcd1897" / "recording-1.flt"
-    recording = Recording(shutil.copy(sample, tmp_path))
-    events = [
-        event for event in recording.events(0, recording.event_count) if isinstance(event, RoleReported | VoteReported)
-    ]
-    recording.close()
+def test_reader_fills_in_every_cause_of_a_released_recording():
+    events = read_sample("dcd1897/recording-1.flt", RoleReported | VoteReported)
     assert {RoleEvent.ELECTION_WON, VoteRule.LOG_UP_TO_DATE} <= {event.cause.code for event in events}
 
 
@@ -144,6 +149,53 @@ def test_reader_fills_in_every_cause_of_a_released_recording(tmp_path):
     ],
 )
 def test_old_command_response_gets_its_outcome(seat, text, ok, answer, expected):
-    done = upgrade_event(CommandDone(1, seat, 1, text, ok, answer))
+    done = migrate_event(CommandDone(1, seat, 1, text, ok, answer))
     assert (done.outcome, done.value, done.fault) == expected
-    assert upgrade_event(done) is done
+    assert migrate_event(done) is done
+
+
+@pytest.mark.parametrize(
+    ("text", "shape", "coarse_shape", "result", "expected"),
+    [
+        ("POST /rpc (charge) {}", "POST /rpc (charge)", "POST /rpc", "302 Found", ("POST", "charge", 302)),
+        ("EVALSHA fdacc35 jobs ack J7", "EVALSHA fdacc35 jobs", "", "302", ("EVALSHA", "ack", 0)),
+        ("EXEC (MSETEX job:?)", "EXEC (MSETEX job:?)", "EXEC (MSETEX ?)", "1", ("EXEC", "", 0)),
+        ("commit;", "commit;", "", "COMMIT", ("COMMIT", "", 0)),
+        ("GET /jobs", "GET /jobs", "", "", ("GET", "", 0)),
+    ],
+)
+def test_old_request_gets_its_facts(text, shape, coarse_shape, result, expected):
+    old = RequestRecord(1, 1, "n1", "n2", text, shape, 1, result=result, coarse_shape=coarse_shape)
+    [request] = migrate_event(RequestsLogged(1, (old,))).records
+    assert (request.command, request.operation, request.http_status) == expected
+
+
+def test_current_request_is_not_parsed():
+    request = RequestRecord(1, 1, "n1", "n2", "EVALSHA 12ab345 lock:7 alice", "EVALSHA 12ab345 lock:?", 1)
+    event = RequestsLogged(1, (replace(request, command="EVALSHA"),))
+    assert migrate_event(event) == event
+
+
+def test_old_disk_lines_become_crash_events():
+    [stop] = read_sample("529c98ffb/repro-11-crash-point.json", CrashObserved)
+    assert stop.point
+    [loss] = read_sample("80468238/repro-8.json", CrashObserved)
+    assert loss.lost_count == len(loss.lost) == 1
+
+
+def test_recording_with_crash_events_gets_no_second_ones():
+    assert len(read_sample("03a7d3d73/repro-12-torn.json", CrashObserved)) == 2
+
+
+def test_witness_that_is_only_text_gets_its_messages():
+    [result] = read_sample("8989f0a1/recording-1-own.flt", RunChecked)
+    cited = result.cited[-1]
+    assert (cited.client, cited.node, cited.invoked_us) == ("c7", "n0", 14_508_000)
+    assert 0 < cited.request_id < cited.response_id
+
+
+def test_text_witness_of_servers_gets_its_clients_and_times():
+    [opened] = read_sample("8989f0a1/recording-1-servers.flt", LabOpened)
+    result = RunChecked(1, witness=("key 0, initial value: none", "0.4321 to 0.4327 s: c2 wrote 1 on n1"))
+    [cited] = cite_witness(result, [opened]).cited
+    assert (cited.row, cited.client, cited.invoked_us) == (1, "c2", 432_100)
