@@ -12,6 +12,7 @@ from cluster.core.types import Micros
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS, RequestLoss, RequestsLogged
 from cluster.user_systems.application.interception import Effect, Interception
 from cluster.user_systems.application.kinds import Attempt, Route
+from cluster.user_systems.application.masked_shapes import ShapeNumbers
 from cluster.user_systems.application.patterns import Write
 from cluster.user_systems.application.points import (
     NO_POINT,
@@ -53,6 +54,7 @@ class RequestLog:
         self.tally = tally
         self.queue = RecordQueue(is_recording=is_recording)
         self.points = PointCounter()
+        self.shapes = ShapeNumbers()
         self._keeps_values = keeps_values
         self._passwords = passwords
         self._connection_ids = itertools.count(1)
@@ -85,6 +87,7 @@ class RequestReader:
         self._queue = log.queue
         self._tally = log.tally
         self._points = log.points
+        self._shapes = log.shapes
         self._decoder = decoder
         self._records = ConnectionRecords(log.queue, connection, route)
         self._route = route
@@ -104,7 +107,7 @@ class RequestReader:
     def read_sent(self, data: bytes, now_us: Micros) -> bool:
         """Return False if a fault discards `data`. The caller must then reset both ends."""
         self._has_sent_last = True
-        requests = [event.request for event in self._decoder.feed_client(data)]
+        requests = [self._shapes.add_number(event.request) for event in self._decoder.feed_client(data)]
         point = self._count_point(requests)
         exchanges = []
         for request in requests:
@@ -232,7 +235,7 @@ class RequestReader:
 
     def _handle_response(self, event: RequestEvent, now_us: Micros) -> None:
         if event.kind == "sent":  # the server has rejected a request before it was complete
-            self._begin(event.request, now_us)
+            self._begin(self._shapes.add_number(event.request), now_us)
             return
         exchange = self._pending[event.request.number]
         self._tally.respond(exchange.attempt, event, now_us)

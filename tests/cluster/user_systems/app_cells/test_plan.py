@@ -12,6 +12,7 @@ from cluster.core.types import MS, SECOND
 from cluster.telemetry.event_types.traffic import RequestsLogged
 from cluster.user_systems.app_cells.plan import build_plan
 from cluster.user_systems.app_cells.runs import Fault
+from cluster.user_systems.application.points import compute_key
 from tests.cluster.user_systems.app_cells.traffic import FILE, USER, WORKER, Traffic, find_cell
 from tests.cluster.user_systems.decoding.conversations import resp
 
@@ -191,6 +192,35 @@ def test_unknown_name_is_an_error_that_lists_the_rows():
 def test_point_of_an_earlier_release_counts_all_requests_with_its_coarse_shape(point, text):
     fault = Fault(verb="lose-response", targets=(WORKER,), after=f"label {point}", at_us=0, tail_us=0)
     assert [struck for _, struck in send_similar_requests(Traffic(fault)).struck] == [text]
+
+
+QUEUES = ("made-up-first", "made-up-second")
+
+
+def push_to_secret_queues(fault=None):
+    traffic = Traffic(fault, passwords=QUEUES)
+    for number in range(6):
+        for queue in QUEUES:
+            traffic.call("RPUSH", queue, f"{queue.rpartition('-')[2]}-job-{number}")
+    return traffic
+
+
+def test_shapes_that_differ_only_in_a_secret_have_their_own_cells():
+    plan = push_to_secret_queues().plan("worker to db ... response lost")
+    assert [(row.name, row.count) for row in plan.rows] == [("RPUSH ***", 6), ("RPUSH *** #2", 6)]
+    assert "made-up" not in repr(plan)
+    struck = [text for cell in plan.cells for _, text in push_to_secret_queues(cell.fault).struck]
+    assert struck == ["RPUSH *** first-job-2", "RPUSH *** second-job-2"]
+
+
+@pytest.mark.parametrize(
+    "after",
+    ["RPUSH made-up-second", "RPUSH *** #2", f"label @{compute_key('worker', 'db', ['RPUSH ***'])}/2"],
+    ids=["the secret", "the numbered mask", "a point of an older repro"],
+)
+def test_aim_finds_the_second_secret(after):
+    fault = Fault(verb="lose-response", targets=(WORKER,), after=after, at_us=0, tail_us=0)
+    assert [text for _, text in push_to_secret_queues(fault).struck] == ["RPUSH *** second-job-0"]
 
 
 def test_mistyped_pattern_is_an_error_even_if_another_matches():

@@ -40,11 +40,11 @@ FILE = ServerFile(
 class Traffic:
     """With a `fault`, `struck` gets the text of the request that it strikes."""
 
-    def __init__(self, fault=None):
+    def __init__(self, fault=None, passwords=()):
         self._now_us = SECOND
         self._tally = WorkTally(FILE.servers)
         self._tally.is_counting = True
-        self._log = RequestLog(self._tally, is_recording=True, keeps_values=True, passwords=())
+        self._log = RequestLog(self._tally, is_recording=True, keeps_values=True, passwords=passwords)
         self._aims = Aims(self._tally)
         opened = build_opened_event(run="sim", seed=0, nodes=FILE.nodes, voters=FILE.nodes, policy=Policy())
         self._items = [
