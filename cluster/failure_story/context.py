@@ -14,6 +14,7 @@ from cluster.failure_story.roles import Roles, describe_first_state
 from cluster.failure_story.suspects import CONNECTION_VERBS, EXIT, PARTITION_VERBS, Fault
 from cluster.telemetry import events
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MessagesManipulated
 from cluster.telemetry.event_types.reported_state import ReportedState, StateReported
 from cluster.telemetry.fold import fold
 from cluster.telemetry.queries.reachability import find_blocked_peers
@@ -75,7 +76,7 @@ class Context:
                 self._add_recovery(event, before.nodes[event.node].process)
             case traffic.TrafficCounted():
                 self._mark_stale_leaders(event)
-            case traffic.MessagesManipulated():
+            case MessagesManipulated():
                 self.faults.append(
                     Fault(StoryLine(event.at_us, "fault", (), f"command: {event.text}"), "", event.at_us)
                 )

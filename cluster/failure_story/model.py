@@ -5,7 +5,7 @@ from typing import Literal
 import msgspec
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 
 LineKind = Literal[
     "fault", "repair", "role", "operation", "request", "state", "exit", "disk", "cause", "check", "milestone"

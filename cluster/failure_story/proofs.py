@@ -14,7 +14,7 @@ from cluster.failure_story.processes import describe_process
 from cluster.failure_story.records import Operation, StoryRecords
 from cluster.telemetry.display.check_names import NO_CRASHES, display_check
 from cluster.telemetry.event_types.reported_state import StateViolated
-from cluster.telemetry.event_types.traffic import CitedOperation
+from cluster.telemetry.event_types.run_results import CitedOperation
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.history.history_line import LOST_AFTER_US, SINGLE_WRITER_KEY_PREFIX, HistoryLine
 from cluster.telemetry.reducers.freeze import lab_duration_us

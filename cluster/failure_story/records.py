@@ -9,7 +9,10 @@ from msgspec.structs import replace
 from cluster.core.types import NodeId
 from cluster.telemetry import events
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MessagesLogged, MessagesManipulated
 from cluster.telemetry.event_types.reported_state import StateReported, StateViolated
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.dead_threads import DeadThreads
 from cluster.text.stderr_errors import names_error
@@ -24,7 +27,7 @@ _CONTEXT_EVENTS = (
     events.RoleReported,
     events.FreezeChanged,
     events.FaultPlanChanged,  # has the pace of lab time
-    traffic.MessagesManipulated,
+    MessagesManipulated,
 )
 
 
@@ -42,13 +45,13 @@ class StoryRecords:
         self.crashes = deque[traffic.CrashObserved](maxlen=_RECORDS_MAX)
         self.milestones = deque[traffic.MilestoneReached](maxlen=_RECORDS_MAX)
         self.driver_stops: list[traffic.DriverStopped] = []
-        self.requests: dict[int, traffic.RequestRecord] = {}
+        self.requests: dict[int, RequestRecord] = {}
         self.lacks_requests = False  # because of a rate or size limit
         self.has_undecoded_traffic = False
         self.has_pushed_data = False
         self.violations: dict[str, events.CheckStatusChanged] = {}  # the first report of each check
         self.state_violations: dict[str, StateViolated] = {}
-        self.result = traffic.RunChecked(0)
+        self.result = RunChecked(0)
         self.dead_threads = DeadThreads()
         self.logged_errors = deque[traffic.StderrLine](maxlen=_ERRORS_MAX)  # until a check fails
         self._completed = deque[Operation](maxlen=_RECORDS_MAX)
@@ -71,9 +74,9 @@ class StoryRecords:
                 self.milestones.append(item)
             case traffic.DriverStopped():
                 self.driver_stops.append(item)
-            case traffic.RequestsLogged():
+            case RequestsLogged():
                 self._add_requests(item)
-            case traffic.MessagesLogged():
+            case MessagesLogged():
                 self._message_faults.update(each.fault for each in item.records)
                 self._lacks_messages |= bool(item.skipped)
             case traffic.StderrLogged():
@@ -95,12 +98,12 @@ class StoryRecords:
                 self.violations.setdefault(item.check_name, item)
             case StateViolated():
                 self.state_violations.setdefault(item.check_name, item)
-            case traffic.RunChecked():
+            case RunChecked():
                 self.result = item
             case _ if isinstance(item, _CONTEXT_EVENTS):
                 self.context.append(item)
 
-    def _add_requests(self, event: traffic.RequestsLogged) -> None:
+    def _add_requests(self, event: RequestsLogged) -> None:
         self.requests.update((record.id, record) for record in event.records)
         self.has_undecoded_traffic |= bool(event.undecoded)
         self.has_pushed_data |= bool(event.pushed)

@@ -20,7 +20,8 @@ from typing import Final
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.failure_story.model import StoryLine
-from cluster.telemetry.event_types.traffic import CrashObserved, RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
+from cluster.telemetry.event_types.traffic import CrashObserved
 from cluster.telemetry.queries.reachability import BlockedPeers
 
 EXIT: Final = "exit"  # the verb of an exit that no fault has caused directly

@@ -26,8 +26,9 @@ from cluster.telemetry import events as e
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.exits import EXIT_DEFECT
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.service_report import ServiceReport
-from cluster.telemetry.event_types.traffic import CrashObserved, RunChecked, StderrLogged
+from cluster.telemetry.event_types.traffic import CrashObserved, StderrLogged
 from cluster.telemetry.fold import fold
 from cluster.telemetry.reducers.rumours import measure_spread_us
 from cluster.telemetry.verdict import RunVerdict

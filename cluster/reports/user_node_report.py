@@ -21,7 +21,8 @@ from cluster.telemetry.applications.work import Work
 from cluster.telemetry.display.check_names import NO_CRASHES, display_check
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.event_types.reported_state import format_facts
-from cluster.telemetry.event_types.traffic import PHASE_FAILED, RunChecked, WarningGroup
+from cluster.telemetry.event_types.run_results import RunChecked, WarningGroup
+from cluster.telemetry.event_types.traffic import PHASE_FAILED
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.verdict import ExitCode, RunVerdict, Verdict
 from cluster.telemetry.view import ClusterView

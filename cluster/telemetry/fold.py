@@ -19,6 +19,9 @@ from cluster.core.types import Micros, NodeId, Role
 from cluster.telemetry import events
 from cluster.telemetry.event_types import reported_state, traffic
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.messages import InterceptionChanged, MessagesLogged, MessagesManipulated
+from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.supervisor_events import STARTED_BY_RESET
 from cluster.telemetry.impact.builder import with_evicted_entries, with_interval, with_older_fault
 from cluster.telemetry.impact.suspected import with_suspicion_history
@@ -422,14 +425,14 @@ def _on_traffic_event(view: ClusterView, event: traffic.TrafficEvent) -> Cluster
     return replace(view, traffic=fold_traffic(view.traffic, event))
 
 
-def _on_messages_logged(view: ClusterView, event: traffic.MessagesLogged) -> ClusterView:
+def _on_messages_logged(view: ClusterView, event: MessagesLogged) -> ClusterView:
     view = _on_traffic_event(view, event)
     if view.lab is None or view.lab.workload != "broadcast":
         return view
     return replace(view, traffic=replace(view.traffic, spreads=fold_spreads(view.traffic.spreads, event, view.nodes)))
 
 
-def _on_requests_logged(view: ClusterView, event: traffic.RequestsLogged) -> ClusterView:
+def _on_requests_logged(view: ClusterView, event: RequestsLogged) -> ClusterView:
     requests = with_requests(view.traffic.requests, event, {server.node: server.group for server in view.servers})
     return replace(view, traffic=replace(view.traffic, requests=requests))
 
@@ -503,17 +506,17 @@ HANDLERS: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     events.SupervisorTick: _on_supervisor_tick,
     events.LabClosed: _on_lab_closed,
     traffic.TrafficCounted: _on_traffic_event,
-    traffic.MessagesLogged: _on_messages_logged,
+    MessagesLogged: _on_messages_logged,
     traffic.StderrLogged: _on_traffic_event,
     traffic.StdinWritten: _keep_state,
     traffic.CrashObserved: _on_crash_observed,
     traffic.MilestoneReached: _keep_state,
     traffic.DriverStopped: _keep_state,
-    traffic.RequestsLogged: _on_requests_logged,
-    traffic.InterceptionChanged: _on_traffic_event,
-    traffic.RunChecked: _on_traffic_event,
+    RequestsLogged: _on_requests_logged,
+    InterceptionChanged: _on_traffic_event,
+    RunChecked: _on_traffic_event,
     reported_state.StateReported: _on_state_reported,
     reported_state.StateViolated: _on_traffic_event,
     traffic.PhaseChanged: _on_traffic_event,
-    traffic.MessagesManipulated: _on_traffic_event,
+    MessagesManipulated: _on_traffic_event,
 }

@@ -33,17 +33,10 @@ from cluster.core.raft.wire_text import STEP_DOWN_WIRE_TEXT, UNKNOWN_LEADER, VOT
 from cluster.core.types import SECOND, Micros, Role
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
-from cluster.telemetry.event_types.traffic import (
-    CitedOperation,
-    CrashObserved,
-    LostChange,
-    MessageRecord,
-    MessagesLogged,
-    RequestRecord,
-    RequestsLogged,
-    RunChecked,
-    StderrLogged,
-)
+from cluster.telemetry.event_types.messages import MessageRecord, MessagesLogged
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.run_results import CitedOperation, RunChecked
+from cluster.telemetry.event_types.traffic import CrashObserved, LostChange, StderrLogged
 from cluster.telemetry.event_types.violations import ViolationDetail
 
 

@@ -20,16 +20,11 @@ from cluster.server_file.log_secrets import LogMasker, mask_output
 from cluster.server_file.passwords import MASK, list_anchors, mask_passwords, mask_sentence, omit_ordinary
 from cluster.server_file.secret_references import hide_secrets
 from cluster.telemetry.event_types.check_output import Excerpt
+from cluster.telemetry.event_types.messages import MessagesLogged
 from cluster.telemetry.event_types.reported_state import SHOWN_VALUE_CHARS_MAX, StateReported
+from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.event_types.servers import ServerInfo
-from cluster.telemetry.event_types.traffic import (
-    STDERR_CHARS_MAX,
-    MessagesLogged,
-    RequestsLogged,
-    StderrLine,
-    StderrLogged,
-    TrafficCounted,
-)
+from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged, TrafficCounted
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX

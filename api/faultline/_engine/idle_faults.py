@@ -6,7 +6,8 @@ The lab's final checks cover a whole run. A test may never call `finish`, and ma
 from cluster.commands import display_command
 from cluster.commands.targets import CLIENT, without_port
 from cluster.telemetry.display.server_names import name_servers
-from cluster.telemetry.event_types.traffic import InterceptionChanged, TrafficCounted
+from cluster.telemetry.event_types.messages import InterceptionChanged
+from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import Event, FaultBegan, FaultPlanChanged
 from cluster.telemetry.view import ClusterView
 from cluster.user_systems.checking.idle_faults import CLIENT_ADVICE, suggest_client_fault

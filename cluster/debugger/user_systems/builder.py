@@ -26,14 +26,9 @@ from cluster.debugger.user_systems.explainer import ObservedProtocols
 from cluster.debugger.user_systems.requests.endings import describe_ending
 from cluster.debugger.user_systems.servers import ServerEvent, build_note
 from cluster.debugger.user_systems.states import find_state_change, state_at
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MESSAGE_DROPPED, MessageRecord
 from cluster.telemetry.event_types.reported_state import ReportedState, StateReported
-from cluster.telemetry.event_types.traffic import (
-    ALL_CLIENTS,
-    MESSAGE_DELIVERED,
-    MESSAGE_DROPPED,
-    TYPES_MAX,
-    MessageRecord,
-)
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, TYPES_MAX
 from cluster.telemetry.events import (
     CheckStatusChanged,
     FaultBegan,

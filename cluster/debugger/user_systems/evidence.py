@@ -12,7 +12,8 @@ from cluster.failure_story.diagnosis import Diagnosis
 from cluster.failure_story.model import FailureStory
 from cluster.failure_story.records import StoryRecords
 from cluster.telemetry.event_types.reported_state import StateViolated
-from cluster.telemetry.event_types.traffic import RunChecked, StderrLine
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import StderrLine
 from cluster.telemetry.tracing.observed import compile_terms
 
 STDERR_LINES_MAX: Final = 20_000  # per node

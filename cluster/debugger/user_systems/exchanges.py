@@ -16,7 +16,8 @@ from cluster.debugger.traces.participants import sort_participants
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
 from cluster.debugger.user_systems.claims import MessageCited, MessageRole, NodeLosses, NodeReceived, StderrWritten
 from cluster.debugger.user_systems.evidence import StderrIndex
-from cluster.telemetry.event_types.traffic import ALL_CLIENTS, DISK_TAG, MessageRecord, StderrLine
+from cluster.telemetry.event_types.messages import MessageRecord
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, DISK_TAG, StderrLine
 from cluster.telemetry.tracing.observed import ObservedMessage
 from cluster.telemetry.tracing.turns import SentMessage, Turn
 from cluster.text.plaintext import mask_controls

@@ -52,7 +52,8 @@ from cluster.debugger.user_systems.claims import (
 )
 from cluster.failure_story.diagnosis import summarize_experiments
 from cluster.telemetry.display.check_names import display_check
-from cluster.telemetry.event_types.traffic import ALL_CLIENTS, DISK_TAG, Alteration
+from cluster.telemetry.event_types.messages import Alteration
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, DISK_TAG
 from cluster.telemetry.tracing.turns import Turn
 from cluster.text.phrases import format_count, join_words
 from cluster.text.plaintext import mask_controls

@@ -29,9 +29,18 @@ from cluster.failure_story.builder import build_failure_story
 from cluster.failure_story.diagnosis import Diagnosis
 from cluster.failure_story.model import FailureStory
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import (
+    MESSAGE_DELIVERED,
+    MESSAGE_DROPPED,
+    MESSAGE_HELD,
+    MESSAGE_IN_FLIGHT,
+    MessageRecord,
+    MessagesLogged,
+)
 from cluster.telemetry.event_types.reported_state import STATES_MERGED, StateReported, StateViolated
+from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.servers import build_server_dialect
-from cluster.telemetry.event_types.traffic import MessageRecord
 from cluster.telemetry.events import (
     CheckStatusChanged,
     Event,
@@ -144,7 +153,7 @@ class ObservedRun(LoggedRun):
         self._evidence.records.add(event)
         self._note_application_event(event)
         match event:
-            case traffic.MessagesLogged():
+            case MessagesLogged():
                 self._evidence.unlogged_count += event.skipped
                 self.reported_us = max(self.reported_us, event.at_us)
                 self._queue_messages(event.records)
@@ -154,7 +163,7 @@ class ObservedRun(LoggedRun):
                 self._add_output(event)
             case HistoryLine() | SuspicionChanged() | ProcessChanged(reason="exited") if self.opened.servers:
                 self._queue.append(((event.at_us, _AFTER_ALL_MESSAGES - 1, 3), event))  # after the output
-            case traffic.RunChecked():
+            case RunChecked():
                 self._evidence.result = event
             case NodeWarning() if event.message == STATES_MERGED:
                 self._state_gap = event.message
@@ -176,7 +185,7 @@ class ObservedRun(LoggedRun):
         match event:
             case traffic.PhaseChanged(phase=traffic.PHASE_FINISHING) if self._builder.finishing_host_us is None:
                 self._builder.finishing_host_us = event.at_us
-            case traffic.RequestsLogged() if self._evidence.is_simulated:
+            case RequestsLogged() if self._evidence.is_simulated:
                 for request in event.records:
                     if request.loss == "response":
                         self._lost_responses.add((request.ended_us, request.target, request.source))
@@ -204,7 +213,7 @@ class ObservedRun(LoggedRun):
         """Queue each report after the last message that its node received at that time, and before those it sent."""
         last_inputs: dict[tuple[str, Micros], int] = {}
         for _, entry in self._queue if self._evidence.has_exact_inputs and self._reports else ():
-            if isinstance(entry, MessageRecord) and entry.state == traffic.MESSAGE_DELIVERED:
+            if isinstance(entry, MessageRecord) and entry.state == MESSAGE_DELIVERED:
                 turn = (entry.dest, entry.changed_us)
                 last_inputs[turn] = max(entry.id, last_inputs.get(turn, 0))
         # In real time, stderr is read separately, so a report only follows the messages up to its time.
@@ -239,7 +248,7 @@ class ObservedRun(LoggedRun):
         merged = None
         for _, entry in entries:
             if isinstance(entry, MessageRecord):
-                state = states.pop(entry.id, None) if entry.state == traffic.MESSAGE_DELIVERED else None
+                state = states.pop(entry.id, None) if entry.state == MESSAGE_DELIVERED else None
                 merged = state or merged
                 self._append_update(entry, state)
             elif isinstance(entry, list):
@@ -255,10 +264,10 @@ class ObservedRun(LoggedRun):
 
     def _append_update(self, record: MessageRecord, state: StateReported | None) -> None:
         is_discarded = (record.changed_us, record.sender, record.dest) in self._lost_responses
-        if is_discarded and record.state == traffic.MESSAGE_DELIVERED:  # to the caller's machine, but not to the caller
-            record = replace(record, state=traffic.MESSAGE_DROPPED, reason="closed")
+        if is_discarded and record.state == MESSAGE_DELIVERED:  # to the caller's machine, but not to the caller
+            record = replace(record, state=MESSAGE_DROPPED, reason="closed")
         self._builder.add_message_update(record, state)
-        if record.state in (traffic.MESSAGE_HELD, traffic.MESSAGE_IN_FLIGHT):
+        if record.state in (MESSAGE_HELD, MESSAGE_IN_FLIGHT):
             self.undelivered[record.id] = record
         else:
             self.undelivered.pop(record.id, None)

@@ -12,7 +12,9 @@ from cluster.debugger.answers.claims import Claim, ProofItem
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.user_systems.exchanges import Period
 from cluster.failure_story.missed_writes import list_missed_writes
-from cluster.telemetry.event_types.traffic import ALL_CLIENTS, BODY_CHARS_MAX, CitedOperation, RunChecked, StderrLine
+from cluster.telemetry.event_types.messages import BODY_CHARS_MAX
+from cluster.telemetry.event_types.run_results import CitedOperation, RunChecked
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, StderrLine
 from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.tracing.observed import Noted

@@ -36,7 +36,7 @@ from cluster.debugger.user_systems.exchanges import (
     outcome_step,
     record_of,
 )
-from cluster.telemetry.event_types.traffic import CitedOperation
+from cluster.telemetry.event_types.run_results import CitedOperation
 from cluster.text.plaintext import mask_controls
 
 _LOST_CARRIERS_LISTED_MAX: Final = 3

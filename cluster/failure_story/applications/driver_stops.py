@@ -22,7 +22,8 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.failure_story.applications.request_ids import find_id
 from cluster.failure_story.model import StoryLine
 from cluster.failure_story.records import StoryRecords
-from cluster.telemetry.event_types.traffic import DriverStopped, RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
+from cluster.telemetry.event_types.traffic import DriverStopped
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.text.phrases import join_words
 

@@ -14,7 +14,7 @@ from cluster.failure_story.applications.request_context import list_around, list
 from cluster.failure_story.applications.request_ids import Trail
 from cluster.failure_story.applications.request_races import Race, list_races
 from cluster.failure_story.suspects import EXIT, Fault
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 
 REQUESTS_MAX: Final = 8  # most take two rows, and the story must fit on a screen
 _NAMED_MAX = 6  # leaves room for the requests around a fault

@@ -16,7 +16,7 @@ from collections.abc import Iterator, Sequence
 from cluster.core.types import MS, SECOND, Micros
 from cluster.failure_story.applications.request_wording import SLOW_US
 from cluster.failure_story.suspects import Fault, is_begin
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 
 _POLLS_MIN = 3  # equal results in a row, after which another result is news
 _WRITES_MAX = 2  # on one side of a fault, so that the story fits on a screen

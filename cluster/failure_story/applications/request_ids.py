@@ -5,7 +5,7 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 
 LONG_ID: Final = re.compile(r"\b(?=\d*[a-f-])[0-9a-f]{8}[0-9a-f-]{12,}\b")  # a UUID or a hash
 _SAME_SHAPE_MAX = 12  # a word in more requests of one shape is a constant, as in `LIMIT 1`

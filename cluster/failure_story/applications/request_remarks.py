@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from cluster.failure_story.applications.request_ids import Trail, contains_id, has_id, list_similar_ids
 from cluster.failure_story.applications.request_wording import abridge
 from cluster.failure_story.records import StoryRecords
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 
 _SIBLINGS_MAX = 3  # enough for a majority, if a fault has disturbed one of them too
 _SHAPE_CHARS_MAX = 50

@@ -7,7 +7,7 @@ from typing import Final
 
 from cluster.core.types import MS, SECOND, Micros
 from cluster.failure_story.applications.request_ids import LONG_ID, find_word, has_id
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.text.durations import format_duration
 
 SLOW_US: Final[Micros] = SECOND  # such a response has waited for something, as for a row's lock

@@ -19,7 +19,7 @@ from cluster.failure_story.model import StoryLine
 from cluster.failure_story.processes import quote_log
 from cluster.failure_story.records import StoryRecords
 from cluster.failure_story.suspects import Fault
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.telemetry.events import FaultBegan
 from cluster.text.phrases import format_count
 

@@ -33,7 +33,8 @@ from cluster.net.framing import HEADER_BYTES
 from cluster.reports.skips import INCOMPLETE_FILE, RunWarning, Skips
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.event_types.event_validation import find_batches_with_wrong_times, validate_batch
-from cluster.telemetry.event_types.traffic import CrashObserved, RunChecked
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import CrashObserved
 from cluster.telemetry.events import Event, LabClosed, LabOpened
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.migrations import add_crashes, cite_witness

@@ -34,7 +34,9 @@ from cluster.telemetry.control import (
     TraceBatch,
     Welcome,
 )
-from cluster.telemetry.event_types.traffic import MessagesLogged, RequestsLogged, StderrLogged, TrafficCounted
+from cluster.telemetry.event_types.messages import MessagesLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.traffic import StderrLogged, TrafficCounted
 from cluster.telemetry.events import (
     AttachmentChanged,
     CommandDone,

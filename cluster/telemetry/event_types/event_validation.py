@@ -18,6 +18,8 @@ from msgspec.structs import astuple
 from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeId, Role, is_node_id
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import reported_state, traffic
+from cluster.telemetry.event_types.messages import BODY_CHARS_MAX, SIMULATED_BODY_CHARS_MAX, MessagesLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.events import MembershipReported
 from cluster.telemetry.reducers.event_log import PROCESS_STATES
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX
@@ -85,13 +87,13 @@ def find_batches_with_wrong_times(time_ranges: Sequence[tuple[Micros, Micros]]) 
 def _is_within_bounds(event: e.Event) -> bool:
     """Return whether the event's strings and tuples are within their size limits."""
     match event:
-        case traffic.MessagesLogged(records=records):
+        case MessagesLogged(records=records):
             return all(
-                len(record.body) <= traffic.SIMULATED_BODY_CHARS_MAX and len(record.type) <= traffic.BODY_CHARS_MAX
+                len(record.body) <= SIMULATED_BODY_CHARS_MAX and len(record.type) <= BODY_CHARS_MAX
                 for record in records
             )
-        case traffic.RequestsLogged(records=requests):
-            return all(max(map(len, _get_request_texts(each))) <= traffic.BODY_CHARS_MAX for each in requests)
+        case RequestsLogged(records=requests):
+            return all(max(map(len, _get_request_texts(each))) <= BODY_CHARS_MAX for each in requests)
         case traffic.StderrLogged(lines=lines):
             return all(len(line.text) <= traffic.STDERR_CHARS_MAX for line in lines)
         case reported_state.StateReported(fields=fields, log=log):

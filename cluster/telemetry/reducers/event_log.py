@@ -18,6 +18,7 @@ from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.violation_text import describe_check
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.messages import MessagesManipulated
 from cluster.telemetry.queries.own_clock import mark_own_clock
 from cluster.telemetry.reducers import rumours
 from cluster.telemetry.reducers.bounded import trim_log, truncate_line
@@ -264,7 +265,7 @@ def _describe_command(event: events.CommandDone, *_: ClusterView) -> LogLine | N
     return LogLine(event.at_us, "", kind, f"{display_command(event.text)}: {event.answer}")
 
 
-def _describe_message_command(event: traffic.MessagesManipulated, *_: ClusterView) -> LogLine:
+def _describe_message_command(event: MessagesManipulated, *_: ClusterView) -> LogLine:
     return LogLine(event.at_us, "", "MANUAL", f"{event.text} by {event.by}", public_text=event.text)
 
 
@@ -313,7 +314,7 @@ _DESCRIBERS: dict[type, Callable[[Any, ClusterView, ClusterView], LogLine | None
     events.FaultBegan: _describe_fault_start,
     events.FaultEnded: _describe_fault_end,
     events.CommandDone: _describe_command,
-    traffic.MessagesManipulated: _describe_message_command,
+    MessagesManipulated: _describe_message_command,
     events.CheckStatusChanged: _describe_check_status,
     events.AckedWritesVerified: _describe_audit,
     events.FreezeChanged: _describe_freeze,

@@ -7,7 +7,8 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.event_types.traffic import CrashObserved, RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.traffic import CrashObserved
 from cluster.telemetry.reducers.bounded import keep_newest
 
 GROUPS_MAX: Final = 100

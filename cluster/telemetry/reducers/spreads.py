@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.event_types.traffic import MESSAGE_DELIVERED, MessageRecord, MessagesLogged
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MessageRecord, MessagesLogged
 from cluster.telemetry.reducers.bounded import keep_newest
 
 VALUES_MAX: Final = 200

@@ -8,12 +8,20 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.event_types.reported_state import ReportedState, StateReported, StateViolated
-from cluster.telemetry.event_types.traffic import (
+from cluster.telemetry.event_types.messages import (
     HELD_MAX,
     INTERVENTIONS_MAX,
     MESSAGE_HELD,
     MESSAGES_MAX,
+    InterceptionChanged,
+    MessageRecord,
+    MessagesLogged,
+    MessagesManipulated,
+)
+from cluster.telemetry.event_types.reported_state import ReportedState, StateReported, StateViolated
+from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import (
     PHASE_FAILED,
     PHASE_FINISHING,
     PHASE_RUNNING,
@@ -21,14 +29,8 @@ from cluster.telemetry.event_types.traffic import (
     STDERR_LINES_MAX,
     CrashObserved,
     DriverStopped,
-    InterceptionChanged,
-    MessageRecord,
-    MessagesLogged,
-    MessagesManipulated,
     MilestoneReached,
     PhaseChanged,
-    RequestsLogged,
-    RunChecked,
     StderrLine,
     StderrLogged,
     StdinWritten,

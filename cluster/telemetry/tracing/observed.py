@@ -19,8 +19,8 @@ import msgspec
 
 from cluster.commands.state_conditions import LOG, OWN_ROLE, TRUNCATE, UNKNOWN, VOTE, FieldChanges, FieldValue
 from cluster.core.errors import UNDECODABLE
+from cluster.telemetry.event_types.messages import MessageRecord
 from cluster.telemetry.event_types.reported_state import ReportedLog, ReportedState
-from cluster.telemetry.event_types.traffic import MessageRecord
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.text.plaintext import mask_controls
 

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from cluster.failure_story.applications.request_ids import contains_id, find_trail, list_similar_ids
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.user_systems.app_cells.plan import Cell
 from cluster.user_systems.app_cells.runs import Run
 from cluster.user_systems.app_cells.units import Unit, list_units

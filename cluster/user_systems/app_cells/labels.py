@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.user_systems.app_cells.units import Unit
 from cluster.user_systems.decoding.redis_access import find_access, is_keyless_write
 

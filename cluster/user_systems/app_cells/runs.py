@@ -12,7 +12,8 @@ from cluster.failure_story.diagnosis import Diagnosis, LateResult
 from cluster.failure_story.records import StoryRecords
 from cluster.server_file.model import ServerFile
 from cluster.telemetry.applications.activity import Baseline
-from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged, RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.events import CheckStatusChanged, Event, FaultBegan
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.specs import UserNodeOptions

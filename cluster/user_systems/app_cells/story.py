@@ -18,7 +18,7 @@ from cluster.failure_story.builder import build_failure_story
 from cluster.failure_story.diagnosis import Diagnosis
 from cluster.failure_story.model import FailureStory
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.telemetry.events import FaultEnded, UnexpectedExit
 from cluster.text.durations import format_duration
 from cluster.text.phrases import format_count

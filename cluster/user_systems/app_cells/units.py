@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.user_systems.application.points import NO_REPLIES, extend_digest
 
 

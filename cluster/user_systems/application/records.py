@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import Micros
-from cluster.telemetry.event_types.traffic import REQUESTS_PER_EVENT_MAX, RequestLoss, RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.requests import REQUESTS_PER_EVENT_MAX, RequestLoss, RequestRecord, RequestsLogged
 from cluster.telemetry.reducers.bounded import keep_newest
 from cluster.user_systems.application.kinds import Route
 from cluster.user_systems.application.points import NO_POINT, Point

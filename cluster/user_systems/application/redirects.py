@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from itertools import dropwhile
 from typing import Final
 
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.user_systems.application.kinds import RECURRING_MIN
 
 _REDIRECTS: Final = (301, 302, 303, 307, 308)  # 304 only says that the caller's copy is current

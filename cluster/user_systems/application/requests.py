@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from cluster.core.types import Micros
-from cluster.telemetry.event_types.traffic import ALL_CLIENTS, RequestLoss, RequestsLogged
+from cluster.telemetry.event_types.requests import RequestLoss, RequestsLogged
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.user_systems.application.interception import Effect, Interception
 from cluster.user_systems.application.kinds import Attempt, Route
 from cluster.user_systems.application.masked_shapes import ShapeNumbers

@@ -20,8 +20,10 @@ from cluster.lab.supervisor.checkers import Checkers, Publish
 from cluster.server_file.model import ServerFile
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.display.check_names import NO_CRASHES as NO_CRASHES
+from cluster.telemetry.event_types.messages import MessagesManipulated
 from cluster.telemetry.event_types.reported_state import StateViolated
-from cluster.telemetry.event_types.traffic import MessagesManipulated, RunChecked, TrafficCounted
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import (
     CheckStatusChanged,
     Event,

@@ -4,7 +4,7 @@ import re
 from typing import NamedTuple
 
 from cluster.check.violation import CheckStatus
-from cluster.telemetry.event_types.traffic import CitedOperation
+from cluster.telemetry.event_types.run_results import CitedOperation
 
 
 class FinalResult(NamedTuple):

@@ -15,7 +15,7 @@ from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import WORKLOADS, check_workload
 from cluster.check.workloads.report import explain_anomaly, list_witness_rows, summarize_anomaly, summarize_result
 from cluster.check.workloads.result import Anomaly, Reason
-from cluster.telemetry.event_types.traffic import CitedOperation
+from cluster.telemetry.event_types.run_results import CitedOperation
 from cluster.telemetry.history.history_json import decode_json_value
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.reducers.log_lines import LINE_CHARS_MAX

@@ -8,7 +8,7 @@ from cluster.check.availability import IDLE_US, OUTAGES_MAX
 from cluster.commands import display_command
 from cluster.commands.command import duration_suffix
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.telemetry.event_types.traffic import ClientOutage
+from cluster.telemetry.event_types.run_results import ClientOutage
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 

@@ -11,7 +11,7 @@ from cluster.lab.supervisor.checkers import Publish
 from cluster.reports.skips import INCOMPLETE_FILE
 from cluster.telemetry.display.check_names import NO_CRASHES
 from cluster.telemetry.event_types.reported_state import StateViolated
-from cluster.telemetry.event_types.traffic import WarningGroup
+from cluster.telemetry.event_types.run_results import WarningGroup
 from cluster.telemetry.events import (
     NodeWarning,
 )

@@ -14,7 +14,7 @@ from cluster.check.register.bounds import Bounds
 from cluster.check.register.refusals import UnexplainedRefusal, find_unexplained_refusals
 from cluster.check.register.witness import Witness, WitnessOperation, build_witness
 from cluster.check.violation import OK, VIOLATED, CheckStatus
-from cluster.telemetry.event_types.traffic import CitedOperation
+from cluster.telemetry.event_types.run_results import CitedOperation
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from cluster.text.phrases import format_count

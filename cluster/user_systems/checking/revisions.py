@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 from cluster.check.violation import OK, VIOLATED, CheckStatus
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.server_file.model import Server
-from cluster.telemetry.event_types.traffic import CitedOperation
+from cluster.telemetry.event_types.run_results import CitedOperation
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.history.history_line import HistoryLine, Revisions

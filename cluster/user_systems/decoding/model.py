@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from cluster.server_file.passwords import MASK, mask_passwords
-from cluster.telemetry.event_types.traffic import RequestAccess, RequestFate
+from cluster.telemetry.event_types.requests import RequestAccess, RequestFate
 from cluster.text.escaping import escape_line
 from cluster.user_systems.decoding.values import is_whole, shorten
 

@@ -17,7 +17,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from cluster.telemetry.event_types.traffic import RequestFate
+from cluster.telemetry.event_types.requests import RequestFate
 from cluster.user_systems.decoding.model import Reporter, Request, Settlement
 from cluster.user_systems.decoding.sql_steps import UNKNOWN_STEP, Step
 from cluster.user_systems.decoding.transaction import Transaction

@@ -8,7 +8,7 @@ A command without those flags is a write if its effect outlasts its connection, 
 import re
 from functools import lru_cache
 
-from cluster.telemetry.event_types.traffic import RequestAccess
+from cluster.telemetry.event_types.requests import RequestAccess
 
 _CONTROL = ("DISCARD", "EXEC", "MULTI", "RESET", "UNWATCH", "WATCH")
 _WRITE = re.compile(

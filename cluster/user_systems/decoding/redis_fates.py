@@ -7,7 +7,7 @@ writes that it has made so far.
 from collections import deque
 from collections.abc import Iterable, Mapping
 
-from cluster.telemetry.event_types.traffic import RequestFate
+from cluster.telemetry.event_types.requests import RequestFate
 from cluster.user_systems.decoding.model import Reporter, Request, Settlement
 from cluster.user_systems.decoding.transaction import OPEN_WRITES_MAX, Transaction
 

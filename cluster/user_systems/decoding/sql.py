@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
-from cluster.telemetry.event_types.traffic import RequestAccess
+from cluster.telemetry.event_types.requests import RequestAccess
 from cluster.user_systems.decoding.model import TEXT_CHARS_MAX, Description
 from cluster.user_systems.decoding.postgres_types import decode_bytea
 from cluster.user_systems.decoding.sql_housekeeping import is_housekeeping

@@ -9,7 +9,7 @@ import re
 from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple
 
-from cluster.telemetry.event_types.traffic import RequestAccess
+from cluster.telemetry.event_types.requests import RequestAccess
 from cluster.user_systems.decoding.sql_tokens import SLOT
 
 NAME_BYTES_MAX: Final = 63  # the server ignores the rest

@@ -11,7 +11,7 @@ from collections.abc import Set
 from dataclasses import dataclass, field
 from typing import Final
 
-from cluster.telemetry.event_types.traffic import RequestFate
+from cluster.telemetry.event_types.requests import RequestFate
 from cluster.user_systems.decoding.model import Reporter, Request, Settlement
 
 # Each keeps its request's record in memory. Only a bulk load has more, and its first writes then count as unknown.

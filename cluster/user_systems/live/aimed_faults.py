@@ -21,7 +21,8 @@ from cluster.lab.supervisor.fleet import Fleet
 from cluster.scripts import preconditions
 from cluster.scripts.results import is_repetition
 from cluster.telemetry.event_types.command_outcome import AlreadySatisfied
-from cluster.telemetry.event_types.traffic import CrashObserved, InterceptionChanged
+from cluster.telemetry.event_types.messages import InterceptionChanged
+from cluster.telemetry.event_types.traffic import CrashObserved
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.view import ClusterView

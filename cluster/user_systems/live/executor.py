@@ -14,7 +14,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.lab.supervisor.executor import CommandExecutor, ResponseOrPending
 from cluster.telemetry.event_types.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
-from cluster.telemetry.event_types.traffic import PHASE_FINISHED, PHASE_FINISHING, PHASE_RUNNING, MessagesManipulated
+from cluster.telemetry.event_types.messages import MessagesManipulated
+from cluster.telemetry.event_types.traffic import PHASE_FINISHED, PHASE_FINISHING, PHASE_RUNNING
 from cluster.telemetry.queries.roster import build_roster
 from cluster.text.phrases import format_count, shorten
 from cluster.user_systems.live.disk_faults import check_disk_fault

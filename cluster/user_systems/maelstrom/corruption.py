@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Rng
-from cluster.telemetry.event_types.traffic import Alteration
+from cluster.telemetry.event_types.messages import Alteration
 from cluster.user_systems.protocol.message import Header, build_alteration
 
 # The line is scanned rather than decoded, so that all other values stay byte for byte the same, at any nesting depth.

@@ -17,8 +17,8 @@ from cluster.commands.verbs import user_nodes
 from cluster.commands.words import Word
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.core.types import NodeId
+from cluster.telemetry.event_types.messages import InterceptionChanged
 from cluster.telemetry.event_types.reported_state import ReportedState, StateReported
-from cluster.telemetry.event_types.traffic import InterceptionChanged
 from cluster.telemetry.tracing.observed import StateChanged, list_field_names
 from cluster.user_systems.maelstrom.network import Network
 from cluster.user_systems.protocol.control import BreakpointHit, ProblemKind

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND, Micros
 from cluster.server_file.passwords import MASK, mask_passwords
 from cluster.server_file.secret_references import hide_secrets
-from cluster.telemetry.event_types.traffic import (
+from cluster.telemetry.event_types.messages import (
     BODY_CHARS_MAX,
     MESSAGE_HELD,
     MESSAGE_IN_FLIGHT,

@@ -24,16 +24,15 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.faults.bandwidth import Throttle
 from cluster.faults.plan import FaultPlan, LinkFault, decide
-from cluster.telemetry.event_types.traffic import (
-    ALL_CLIENTS,
+from cluster.telemetry.event_types.messages import (
     HELD_MAX,
     MESSAGE_DELIVERED,
     MESSAGE_DROPPED,
     MESSAGE_HELD,
     MESSAGE_IN_FLIGHT,
-    TYPES_MAX,
     Alteration,
 )
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, TYPES_MAX
 from cluster.user_systems.latency import sample_latency
 from cluster.user_systems.maelstrom.corruption import corrupt
 from cluster.user_systems.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog

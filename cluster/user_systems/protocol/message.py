@@ -13,7 +13,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros
-from cluster.telemetry.event_types.traffic import ALTERATION_CHARS_MAX, Alteration
+from cluster.telemetry.event_types.messages import ALTERATION_CHARS_MAX, Alteration
 from cluster.text.phrases import shorten
 
 LINE_BYTES_MAX: Final = 4 * 1024 * 1024

@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from cluster.clock.monotonic import now_us
 from cluster.commands.targets import CLIENT
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.telemetry.event_types.traffic import ALL_CLIENTS, RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS
 from cluster.telemetry.reducers.bounded import keep_newest
 from cluster.user_systems.application.aims import Aim, Aims, Strike
 from cluster.user_systems.application.kinds import Route

@@ -11,8 +11,10 @@ from cluster.core.types import SECOND
 from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.supervisor.opened_event import build_opened_event
+from cluster.telemetry.event_types.messages import MessageRecord, MessagesLogged
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.servers import ServerInfo
-from cluster.telemetry.event_types.traffic import MessageRecord, MessagesLogged, RunChecked, StderrLine, StderrLogged
+from cluster.telemetry.event_types.traffic import StderrLine, StderrLogged
 from cluster.telemetry.events import CheckStatusChanged, SuspicionChanged
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.user_systems.sim.repros import repro

@@ -13,7 +13,9 @@ from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.lab.supervisor.opened_event import build_opened_event
 from cluster.telemetry import events
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MessageRecord, MessagesLogged
 from cluster.telemetry.event_types.reported_state import StateFact, StateReported, StateViolated
+from cluster.telemetry.event_types.run_results import CitedOperation, RunChecked
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.migrations import add_crashes
 
@@ -93,7 +95,7 @@ def test_write_that_another_read_returns_is_not_lost():
 )
 def test_read_missed_a_write_only_if_its_value_is_older(value, first_outcome, headline):
     writes = (*operation(1, "n1", "write", "1", "0", first_outcome), *operation(2, "n1", "write", "2", "0"))
-    result = traffic.RunChecked(9 * MS, witness=("",), cited=(traffic.CitedOperation(0, "c3", "n2", 3, 0, 0, True),))
+    result = RunChecked(9 * MS, witness=("",), cited=(CitedOperation(0, "c3", "n2", 3, 0, 0, True),))
     assert tell("linearizable", *writes, *operation(3, "n2", "read", value, "0"), result)[0].endswith(headline)
 
 
@@ -110,7 +112,7 @@ def test_read_missed_a_write_only_if_its_value_is_older(value, first_outcome, he
 def test_final_reads_decide_whether_a_register_lost_its_write(read_ms, node, value, later, word):
     miss = (*operation(1, "n1", "write", "1", "0"), *operation(3, "n2", "read", None, "0"))
     final = [replace(line, is_final=True) for line in operation(read_ms, node, "read", value, "0")]
-    result = traffic.RunChecked(9 * MS, witness=("",), cited=(traffic.CitedOperation(0, "c3", "n2", 3, 0, 0, True),))
+    result = RunChecked(9 * MS, witness=("",), cited=(CitedOperation(0, "c3", "n2", 3, 0, 0, True),))
     assert word in tell("linearizable", *miss, *later, *final, result)[0]
 
 
@@ -260,16 +262,16 @@ def test_pause_during_a_request_outranks_later_faults_on_other_nodes():
 
 @pytest.mark.parametrize(("skipped", "is_shown"), [(0, False), (1, True)])
 def test_partition_is_unlikely_if_it_is_known_to_have_dropped_no_message(skipped, is_shown):
-    dropped = traffic.MessageRecord(1, 5800 * MS, "n1", "n1", "n2", "copy", "", 0, "dropped", 5800 * MS, "partition", 1)
+    dropped = MessageRecord(1, 5800 * MS, "n1", "n1", "n2", "copy", "", 0, "dropped", 5800 * MS, "partition", 1)
     faults = (*fault(1, 5000, 6000, "isolate n2"), *fault(2, 5100, 6000, "isolate n3"))
-    text = "\n".join(tell("acked", *LOST, *faults, traffic.MessagesLogged(6000 * MS, (dropped,), skipped)))
+    text = "\n".join(tell("acked", *LOST, *faults, MessagesLogged(6000 * MS, (dropped,), skipped)))
     assert ("n2 is isolated" in text, "n3 is isolated" in text) == (True, is_shown)
 
 
 def test_value_that_several_writes_have_replaced_has_its_age():
     writes = [line for value in (1, 2, 3) for line in operation(1000 * value, "n1", "write", str(value), "k")]
-    cited = traffic.CitedOperation(0, "c5000", "n1", 5000, 0, 0, True)
-    result = traffic.RunChecked(6000 * MS, cited=(cited,))
+    cited = CitedOperation(0, "c5000", "n1", 5000, 0, 0, True)
+    result = RunChecked(6000 * MS, cited=(cited,))
     lines = tell("linearizable", *writes, *operation(5000, "n1", "read", "1", "k"), result)
     assert "2 writes were acknowledged after that value, the first 3.0 s before it was read." in lines
 

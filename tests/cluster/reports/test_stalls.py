@@ -9,6 +9,7 @@ from cluster.reports.report import Reporter
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.verdict import ExitCode
 from tests.cluster.telemetry.sample_events import fault, light, opened, ops
 
@@ -31,7 +32,7 @@ def report(*events, code=ExitCode.VIOLATION, opened_us=0):
 
 MISSED = done("expect leader within 2s")
 FINISHING = traffic.PhaseChanged(END, traffic.PHASE_FINISHING)
-VACUOUS = [FINISHING, traffic.RunChecked(2 * END, vacuous_reason="too little happened")]
+VACUOUS = [FINISHING, RunChecked(2 * END, vacuous_reason="too little happened")]
 PARTITION = [fault(1, "cut n1 | rest", 4 * SECOND), e.FaultEnded(6 * SECOND, 1, "expired", "")]
 UNVERIFIED = [ops(1), light("acked", "unknown", END)]
 TIMED_OUT = [ops(1), done("put a 1", CommandOutcome.FAILED), e.AckedWritesVerified(END, 1, 0, ())]

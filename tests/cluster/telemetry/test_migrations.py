@@ -10,7 +10,9 @@ from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import Role
-from cluster.telemetry.event_types.traffic import CrashObserved, RequestRecord, RequestsLogged, RunChecked
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import CrashObserved
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.events import RECORDER, CheckStatusChanged, CommandDone, LabOpened, RoleReported, VoteReported
 from cluster.telemetry.migrations import cite_witness, migrate_event, migrate_report

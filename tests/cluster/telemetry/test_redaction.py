@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.telemetry.event_types.reported_state import StateReported
-from cluster.telemetry.event_types.traffic import RunChecked
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor
 

@@ -12,7 +12,9 @@ from cluster.failure_story.records import StoryRecords
 from cluster.telemetry import events as e
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MessagesLogged
 from cluster.telemetry.event_types.reported_state import StateReported
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.fold import fold
 from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from cluster.telemetry.reducers.freeze import lab_us
@@ -64,13 +66,13 @@ class Timeline:
                 for line in item.lines:
                     at = self.to_seconds(line.at_us)
                     self.logs.append(Span(at, at, line.text, source=self.view.name_of(line.node)))
-            elif not isinstance(item, traffic.MessagesLogged | traffic.StdinWritten | StateReported):
+            elif not isinstance(item, MessagesLogged | traffic.StdinWritten | StateReported):
                 self.view = fold(self.view, item)
                 self._add_event(item)
         periods = sorted([*self._periods, *(span._replace(end=self.end) for span in self._open.values())])
         self.faults = [span for span in periods if span.style == "fault"]
         self.leaders = [span for span in periods if span.style == "leader"]
-        self.result = self.view.traffic.result or traffic.RunChecked(0)
+        self.result = self.view.traffic.result or RunChecked(0)
         self.operations = self._pair(history)
         started_us = self.view.traffic.started_us
         self.workload_start = self.to_seconds(started_us) if started_us else 0.0

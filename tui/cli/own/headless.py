@@ -14,13 +14,12 @@ from cluster.lab.session.driver import LabDriver
 from cluster.lab.session.live import LiveSession
 from cluster.reports.user_node_report import UserNodeReport, derive_user_node_verdict
 from cluster.scripts.results import ScriptResults
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MessagesLogged
 from cluster.telemetry.event_types.traffic import (
-    MESSAGE_DELIVERED,
     PHASE_FAILED,
     PHASE_FINISHED,
     PHASE_RUNNING,
     PHASE_STARTING,
-    MessagesLogged,
     StderrLogged,
 )
 from cluster.telemetry.events import Event

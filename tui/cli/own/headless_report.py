@@ -20,8 +20,8 @@ from cluster.runtime.standard_streams import TerminalText
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.server_names import name_servers
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
+from cluster.telemetry.event_types.run_results import WarningGroup
 from cluster.telemetry.event_types.servers import ServerInfo
-from cluster.telemetry.event_types.traffic import WarningGroup
 from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.reducers.suspicions import display_cause
 from cluster.telemetry.verdict import Verdict

@@ -11,7 +11,7 @@ from cluster.debugger.user_systems.requests.rows import RequestRow, join_rows, s
 from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
 from cluster.debugger.user_systems.requests.wording import describe_row
 from cluster.failure_story.model import FailureStory
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.telemetry.tracing.input_kinds import REQUEST
 from cluster.telemetry.tracing.observed import compile_terms
 from cluster.text.phrases import format_count

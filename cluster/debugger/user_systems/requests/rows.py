@@ -7,7 +7,7 @@ from cluster.core.types import MS
 from cluster.debugger.user_systems.requests.timeline import Entry, RequestTimeline
 from cluster.failure_story.applications.request_ids import contains_id
 from cluster.failure_story.model import FailureStory
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 
 UNDONE_FATES = ("rolled-back", "abandoned", "partial")
 _RECOVERY_CHECK = "recovery"

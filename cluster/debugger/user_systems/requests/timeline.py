@@ -19,7 +19,8 @@ from cluster.debugger.user_systems.servers import select_notes
 from cluster.failure_story.records import StoryRecords
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.display.sequence import Condition
-from cluster.telemetry.event_types.traffic import DISK_TAG, RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
+from cluster.telemetry.event_types.traffic import DISK_TAG
 from cluster.telemetry.events import ENDED_WITH_LAB, CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.tracing.turns import ExternalEvent
 

@@ -8,7 +8,7 @@ from cluster.debugger.user_systems.requests.timeline import RequestTimeline
 from cluster.failure_story.applications.request_ids import has_id
 from cluster.failure_story.applications.request_wording import abridge, describe_fate, label_request
 from cluster.telemetry.display.sequence import Step, Tone
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from cluster.text.durations import format_duration
 from cluster.text.plaintext import mask_controls
 

@@ -6,8 +6,9 @@ from typing import Final, NamedTuple, TypeGuard
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.debugger.user_systems.run import ObservedRun
+from cluster.telemetry.event_types.messages import MessageRecord
 from cluster.telemetry.event_types.reported_state import StateViolated
-from cluster.telemetry.event_types.traffic import DISK_TAG, MessageRecord
+from cluster.telemetry.event_types.traffic import DISK_TAG
 from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
 from cluster.telemetry.tracing.observed import Delivered, Emitted, Noted, StateObserved
 from cluster.telemetry.tracing.turns import Turn

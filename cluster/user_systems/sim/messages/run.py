@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 
 from cluster.core.types import SECOND, Micros, NodeId, Role
-from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import SIMULATED_BODY_CHARS_MAX
 from cluster.telemetry.events import Event, RoleReported
 from cluster.user_systems.maelstrom.engine import Engine
 from cluster.user_systems.protocol import control
@@ -47,7 +47,7 @@ class MessageRun(Run):
         )
         self._engine.network.choose_delay = self._choose_delay
         self._engine.network.log.set_rate_limit(0 if self._listener is None else sys.maxsize)
-        self._engine.network.log.body_chars_max = traffic.SIMULATED_BODY_CHARS_MAX
+        self._engine.network.log.body_chars_max = SIMULATED_BODY_CHARS_MAX
         self._engine.network.log.secrets = self._secrets
         self._pins = Pins(setup.pins)
         self._loops = LoopDetector(setup.nodes, setup.loop_stop)

@@ -27,13 +27,9 @@ from cluster.server_file.secret_references import hide_secrets, is_hidden_form
 from cluster.server_file.tokens import find_tokens, mask_arguments, name_arguments
 from cluster.sim.repros.repro_format import FORMAT, RECORDING_BYTES_MAX, StoredRepro, convert_document, parse_repro
 from cluster.telemetry.display.check_names import display_check
-from cluster.telemetry.event_types.traffic import (
-    BODY_CHARS_MAX,
-    STDERR_CHARS_MAX,
-    MessagesLogged,
-    RequestsLogged,
-    StderrLogged,
-)
+from cluster.telemetry.event_types.messages import BODY_CHARS_MAX, MessagesLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.traffic import STDERR_CHARS_MAX, StderrLogged
 from cluster.telemetry.events import Event, LabOpened
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.redaction import Redactor

@@ -17,7 +17,7 @@ from cluster.server_file.log_secrets import mask_output
 from cluster.server_file.passwords import mask_passwords
 from cluster.telemetry.applications.work import Work
 from cluster.telemetry.event_types.check_output import CheckOutput
-from cluster.telemetry.event_types.traffic import ClientOutage
+from cluster.telemetry.event_types.run_results import ClientOutage
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.verdict import Verdict

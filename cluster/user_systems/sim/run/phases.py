@@ -36,6 +36,7 @@ from cluster.server_file.tokens import mask_arguments
 from cluster.telemetry.control import HistoryBatch
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MessagesLogged
 from cluster.telemetry.event_types.reported_state import StateReported, StateViolated, format_facts
 from cluster.telemetry.events import CheckStatusChanged, Event, LabClosed, LabOpened, NodeReady, ProcessChanged
 from cluster.telemetry.history.history_line import HistoryLine
@@ -364,7 +365,7 @@ class Run(ABC):
                 case control.Operations(lines=lines, latencies_us=latencies_us):
                     self._checkers.add_history(HistoryBatch(tuple(lines), tuple(latencies_us)), self.clock.lab_us)
                 # The view must not see a watched state, because it decides the targets of faults.
-                case control.Telemetry(event=traffic.MessagesLogged() | StateReported() as event):
+                case control.Telemetry(event=MessagesLogged() | StateReported() as event):
                     if self._listener is not None:
                         self._listener(event)
                 case control.Telemetry(event=event):

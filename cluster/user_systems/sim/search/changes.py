@@ -21,7 +21,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros
 from cluster.failure_story.diagnosis import UNRECOVERED, Cause, CauseKind
 from cluster.scripts.schedule import executed_command
-from cluster.telemetry.event_types.traffic import MESSAGE_DELIVERED, MessageRecord, MessagesLogged
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MessageRecord, MessagesLogged
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.tracing.observed import ObservedMessage

@@ -25,7 +25,8 @@ from cluster.core.types import SECOND, Micros
 from cluster.failure_story.applications.driver_stops import Reach, suspect_stops
 from cluster.failure_story.diagnosis import UNRECOVERED, Cause, Diagnosis
 from cluster.failure_story.records import StoryRecords
-from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged, RunChecked
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.events import CheckStatusChanged, Event, FaultEnded
 from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from cluster.user_systems.application.recovery import RECOVERY_MAX_US

@@ -14,7 +14,7 @@ from cluster.scripts.results import RENUMBERED_NOTE, list_line_notes
 from cluster.scripts.schedule import executed_command
 from cluster.sim.sweep.base import FAILURES_MAX, BaseTotals
 from cluster.telemetry.applications.work import Work
-from cluster.telemetry.event_types.traffic import ClientOutage
+from cluster.telemetry.event_types.run_results import ClientOutage
 from cluster.telemetry.events import Event
 from cluster.telemetry.history.history_line import HistoryLine
 from cluster.telemetry.verdict import Verdict

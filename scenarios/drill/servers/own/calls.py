@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
 from cluster.telemetry.event_types.servers import ServerInfo
-from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
 from cluster.user_systems.app_cells.labels import name_statement
 from cluster.user_systems.application.redirects import is_redirect
 from cluster.user_systems.decoding.redis import is_blocking

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.lab.session.commander import LabCommander
 from cluster.server_file.model import ServerFile
-from cluster.telemetry.event_types.traffic import PHASE_RUNNING, RequestsLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING
 from cluster.telemetry.events import Event
 from cluster.telemetry.specs import LabSpec
 from cluster.text.escaping import escape_line

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from cluster.failure_story.records import StoryRecords
 from cluster.server_file.log_secrets import LogMasker
 from cluster.server_file.passwords import mask_passwords
-from cluster.telemetry.event_types.traffic import RequestsLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.telemetry.events import Event
 from scenarios.drill.engine.server_outcome import ApplicationOutcome, Inspection, ServerOutcome
 from scenarios.drill.servers.alerts import WORK_STALLED

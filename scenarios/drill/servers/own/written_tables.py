@@ -8,7 +8,7 @@ the application deletes rows too.
 
 import re
 
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 
 _ITEM = re.compile(r"(?:table|view) (?P<table>.+), (?P<part>rows|deleted rows|storage)")
 _DELETION = re.compile(r"\b(delete|merge)\b", re.IGNORECASE)

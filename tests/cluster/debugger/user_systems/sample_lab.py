@@ -9,8 +9,9 @@ from cluster.debugger.user_systems.run import ObservedRun
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MESSAGE_DROPPED, MessageRecord, MessagesLogged
 from cluster.telemetry.event_types.reported_state import StateReported
-from cluster.telemetry.event_types.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED, CitedOperation, MessageRecord
+from cluster.telemetry.event_types.run_results import CitedOperation, RunChecked
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
 
@@ -66,7 +67,7 @@ class SampleLab:
 
     def _log(self, record):
         self.records[record.id] = record
-        return self.add(traffic.MessagesLogged(self.now_us, (record,)))
+        return self.add(MessagesLogged(self.now_us, (record,)))
 
     def stderr(self, node, text):
         return self.add(traffic.StderrLogged(self.tick(), (traffic.StderrLine(self.now_us, node, text),)))
@@ -98,7 +99,7 @@ def lost_broadcast():
     lab.send("n0", "n1", {"type": "gossip", "values": [17]}, MESSAGE_DROPPED, request, reason="partition", fault=1)
     lab.send("n0", "c1", {"type": "broadcast_ok", "in_reply_to": 18}, cause=request, cause_kind="request")
     lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", "violated", "lost: [17]", 2))
-    lab.add(traffic.RunChecked(lab.tick(), witness=("n1 never read 17",)))
+    lab.add(RunChecked(lab.tick(), witness=("n1 never read 17",)))
     lab.add(traffic.PhaseChanged(lab.tick(), traffic.PHASE_FINISHED))
     return lab
 
@@ -127,5 +128,5 @@ def minority_write():
     operations = (CitedOperation(0, "c1", "n0", write, acknowledged), CitedOperation(1, "c2", "n2", read, stale))
     rows = [(each, (lab.records[each.request_id].sent_us - lab.events[0].at_us) / SECOND) for each in operations]
     witness = tuple(f"{began_s:.4f} to … s: {each.client} ran on {each.node}" for each, began_s in rows)
-    lab.add(traffic.RunChecked(lab.tick(), witness=witness, cited=operations))
+    lab.add(RunChecked(lab.tick(), witness=witness, cited=operations))
     return lab

@@ -13,15 +13,15 @@ from cluster.debugger.diagrams.diagram_rows import BROADCAST, EXTERNAL_EVENT, FO
 from cluster.debugger.user_systems.claims import FaultDropped, NodeObserved
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.telemetry import events as e
-from cluster.telemetry.event_types.traffic import (
+from cluster.telemetry.event_types.messages import (
     MESSAGE_DELIVERED,
     MESSAGE_DROPPED,
     MESSAGE_HELD,
-    TYPES_MAX,
     Alteration,
     MessagesLogged,
-    RunChecked,
 )
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import TYPES_MAX
 from cluster.telemetry.tracing.input_kinds import TRACE_STARTED
 from tests.cluster.debugger.runs import stored_bytes
 from tests.cluster.debugger.user_systems.sample_lab import SampleLab, lost_broadcast

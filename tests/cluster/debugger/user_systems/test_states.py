@@ -11,9 +11,9 @@ from cluster.debugger.diagrams.diagram import build_rows
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.debugger.user_systems.states import build_state_effects, state_at
 from cluster.telemetry import events as e
+from cluster.telemetry.event_types.messages import MESSAGE_DROPPED
 from cluster.telemetry.event_types.node_events import TermRun
 from cluster.telemetry.event_types.reported_state import ReportedLog, ReportedState, StateFact, StateViolated
-from cluster.telemetry.event_types.traffic import MESSAGE_DROPPED
 from cluster.telemetry.tracing.observed import StateChanged
 from tests.cluster.debugger.user_systems.sample_lab import SampleLab
 from tests.cluster.debugger.user_systems.test_violation import of_type, verify

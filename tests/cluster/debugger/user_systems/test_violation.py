@@ -12,7 +12,9 @@ from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.user_systems import evidence
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.telemetry import events as e
-from cluster.telemetry.event_types.traffic import CitedOperation, MessagesLogged, RunChecked, StderrLogged
+from cluster.telemetry.event_types.messages import MessagesLogged
+from cluster.telemetry.event_types.run_results import CitedOperation, RunChecked
+from cluster.telemetry.event_types.traffic import StderrLogged
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.migrations import cite_witness
 from cluster.user_systems.checking.history_checks import create_history_check

@@ -11,7 +11,7 @@ from cluster.failure_story.applications.requests import RequestStory
 from cluster.failure_story.model import StoryLine
 from cluster.failure_story.records import StoryRecords
 from cluster.failure_story.suspects import Fault
-from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
 
 JOB = "48887681-6d1d-41d1-a043-1c0f05a7d861"
 OTHER_JOB = "03861d27-fcf4-4f6e-aa6a-b3a188e09d39"

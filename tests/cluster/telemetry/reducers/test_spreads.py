@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.telemetry.event_types.traffic import MESSAGE_DROPPED, MessagesLogged
+from cluster.telemetry.event_types.messages import MESSAGE_DROPPED, MessagesLogged
 from tests.cluster.debugger.user_systems.sample_lab import SampleLab
 
 

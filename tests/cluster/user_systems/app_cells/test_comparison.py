@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from cluster.telemetry.event_types.traffic import RequestsLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.user_systems.app_cells.comparison import Comparison
 from tests.cluster.user_systems.app_cells.test_story import ship
 from tests.cluster.user_systems.app_cells.traffic import FILE, Traffic

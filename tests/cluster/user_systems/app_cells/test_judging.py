@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND
 from cluster.sim.sweep.engines import serial_engine
 from cluster.telemetry.applications.work import RequestKind, Work
-from cluster.telemetry.event_types.traffic import RunChecked
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.events import FaultBegan, UnexpectedExit
 from cluster.telemetry.verdict import RunVerdict, Verdict
 from cluster.user_systems.app_cells.judging import CellResult, judge_run

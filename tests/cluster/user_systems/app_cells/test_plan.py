@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.event_types.traffic import RequestsLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
 from cluster.user_systems.app_cells.plan import build_plan
 from cluster.user_systems.app_cells.runs import Fault
 from cluster.user_systems.application.points import compute_key

@@ -6,13 +6,13 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND
 from cluster.lab.supervisor.opened_event import build_opened_event
 from cluster.server_file.model import Check, Server, ServerFile
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.traffic import (
     KIND_USER_NODES,
     PHASE_RUNNING,
     CrashObserved,
     DriverStopped,
     PhaseChanged,
-    RunChecked,
 )
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan
 from cluster.telemetry.verdict import Verdict

@@ -5,7 +5,7 @@ import random
 
 from cluster.core.types import MS, SECOND
 from cluster.faults.plan import FaultPlan, LinkFault
-from cluster.telemetry.event_types.traffic import MessagesLogged
+from cluster.telemetry.event_types.messages import MessagesLogged
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.maelstrom.engine import Engine
 from cluster.user_systems.maelstrom.initialization import PipeState

@@ -13,7 +13,7 @@ from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.faults.fault_table import FaultTable
-from cluster.telemetry.event_types.traffic import Alteration
+from cluster.telemetry.event_types.messages import Alteration
 from cluster.user_systems.maelstrom.corruption import corrupt
 from cluster.user_systems.maelstrom.message_log import MessageLog
 from cluster.user_systems.protocol.message import parse_line

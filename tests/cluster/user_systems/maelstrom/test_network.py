@@ -6,7 +6,7 @@ import pytest
 
 from cluster.core.types import MS, SECOND
 from cluster.faults.plan import CHANCE_FIELDS
-from cluster.telemetry.event_types.traffic import MESSAGE_DELIVERED, MESSAGE_DROPPED
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MESSAGE_DROPPED
 from cluster.user_systems.maelstrom.network import INBOX_MESSAGES_MAX, STALL_TIMEOUT_US
 from cluster.user_systems.protocol.control import ProblemKind
 from cluster.user_systems.protocol.message import LineSplitter

@@ -8,7 +8,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
 from cluster.failure_story.diagnosis import HANG
 from cluster.sim.repros.flight_recorder import decompress_recording
-from cluster.telemetry.event_types.traffic import MessagesLogged, StderrLine, StderrLogged
+from cluster.telemetry.event_types.messages import MessagesLogged
+from cluster.telemetry.event_types.traffic import StderrLine, StderrLogged
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.sim.driver import run_program

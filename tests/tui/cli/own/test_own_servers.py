@@ -10,6 +10,7 @@ from cluster.reports.user_node_report import UserNodeReport, derive_user_node_ve
 from cluster.scripts.results import ScriptTracker
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.view import EMPTY
 from tests.tui.cli.own.test_own import started  # noqa: F401 - fixture
 from tests.tui.modes.own.sample_servers import sample_servers, split_brain
@@ -110,7 +111,7 @@ def build_report(lab):
 def test_report_counts_elections_and_attributes_lost_writes():
     lab = split_brain()
     lab.add(e.CheckStatusChanged(lab.tick(), "acked", "violated", "n1 acknowledged 7", 9))
-    lab.add(traffic.RunChecked(lab.tick(), metrics={"lost_writes.n1": 7.0, "two_leaders_ms": 2500.0}))
+    lab.add(RunChecked(lab.tick(), metrics={"lost_writes.n1": 7.0, "two_leaders_ms": 2500.0}))
     report = build_report(lab).document()
     assert (report["elections"], report["lost_writes"], report["two_leaders_ms"]) == (1, {"n1": 7}, 2500)
     assert report["servers"][1]["address"] == "127.0.0.1:15002"
@@ -119,7 +120,7 @@ def test_report_counts_elections_and_attributes_lost_writes():
     text = format_own_report(build_report(lab))
     assert "etcd2 (term 3)" in text
     assert not {"n1", "n2", "messages"} & set(text.split())
-    lab.add(traffic.RunChecked(lab.tick(), metrics={"latency_max_ms": 1, "propagation_max_ms": 2}))
+    lab.add(RunChecked(lab.tick(), metrics={"latency_max_ms": 1, "propagation_max_ms": 2}))
     rows = format_own_report(build_report(lab))
     assert "latency    max 1.0 ms\n           propagation time: max 2.0 ms" in rows
 

@@ -4,8 +4,9 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
+from cluster.telemetry.event_types.messages import MESSAGE_DROPPED
 from cluster.telemetry.event_types.reported_state import ReportedLog, StateFact, StateViolated
-from cluster.telemetry.event_types.traffic import MESSAGE_DROPPED, TrafficCounted
+from cluster.telemetry.event_types.traffic import TrafficCounted
 from tests.cluster.debugger.user_systems.sample_lab import NODES, SampleLab
 
 

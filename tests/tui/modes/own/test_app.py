@@ -9,7 +9,7 @@ from cluster.commands import parse
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.telemetry import events as e
 from cluster.telemetry.event_types import traffic
-from cluster.telemetry.event_types.traffic import MESSAGE_DELIVERED, MESSAGE_HELD
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MESSAGE_HELD, MessagesManipulated
 from tests.cluster.debugger.user_systems.sample_lab import SampleLab, lost_broadcast, minority_write
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import painted, text_of, toasts
@@ -156,7 +156,7 @@ async def test_keys_apply_to_the_selected_held_message_while_rows_are_added():
         await user.until(lambda: user.selected == first)
         await user.press("right")
         lab.send("n1", "n2", {"type": "ping"})
-        user.session.emit(traffic.MessagesManipulated(lab.now_us, "hold vote", "me"), lab.events[-1])
+        user.session.emit(MessagesManipulated(lab.now_us, "hold vote", "me"), lab.events[-1])
         await user.until(lambda: "ping" in user.text("diagram"))
         assert user.selected == second
         assert "r Deliver" in user.text("keys")
@@ -165,13 +165,11 @@ async def test_keys_apply_to_the_selected_held_message_while_rows_are_added():
             *("edit m2 term=7", "delay m2 500ms", "dup m2", "drop m2", "deliver m2", "deliver all", "step"),
             "break on vote from n0 to n1",
         ]
-        user.session.emit(
-            traffic.MessagesManipulated(lab.now_us, "deliver m2", "me"), lab.change(second, MESSAGE_DELIVERED)
-        )
+        user.session.emit(MessagesManipulated(lab.now_us, "deliver m2", "me"), lab.change(second, MESSAGE_DELIVERED))
         await user.until(lambda: user.selected == first)
         lab.change(first, MESSAGE_DELIVERED)
         lab.send("n1", "n2", {"type": "pong"})
-        user.session.emit(traffic.MessagesManipulated(lab.now_us, "deliver m1", "me"), *lab.events[-2:])
+        user.session.emit(MessagesManipulated(lab.now_us, "deliver m1", "me"), *lab.events[-2:])
         await user.until(lambda: "pong" in user.text("diagram"))
         assert user.selected == first
         await user.press("d")

@@ -4,7 +4,7 @@ import re
 
 from msgspec.structs import replace
 
-from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
 from cluster.telemetry.fold import fold
 from tests.tui.modes.own.sample_servers import sample_servers
 from tests.tui.modes.own.test_servers import UI

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.telemetry import events as e
-from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.traffic import LinkTraffic, NodeTraffic, TrafficCounted, TypeTraffic
 from tests.cluster.debugger.user_systems.sample_lab import SampleLab, lost_broadcast
 from tests.tui.row_text import joined_text, line_with, lines, style_of
@@ -76,7 +76,7 @@ def test_verdict_is_given_only_after_the_final_checks(state, vacuous, verdict):
     lab = SampleLab()
     lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", state, "", 1))
     assert describe_verdict(lab.view).label == ""
-    lab.add(traffic.RunChecked(lab.tick(), vacuous))
+    lab.add(RunChecked(lab.tick(), vacuous))
     assert describe_verdict(lab.view).label == verdict
 
 

@@ -9,8 +9,9 @@ from msgspec.structs import replace
 from cluster.commands import parse
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry.display.server_names import name_servers
+from cluster.telemetry.event_types.run_results import RunChecked
 from cluster.telemetry.event_types.servers import LEADER, ServerInfo, ServerPort
-from cluster.telemetry.event_types.traffic import ALL_CLIENTS, NodeTraffic, RunChecked, TrafficCounted
+from cluster.telemetry.event_types.traffic import ALL_CLIENTS, NodeTraffic, TrafficCounted
 from cluster.telemetry.events import ProcessChanged, RoleReported
 from cluster.telemetry.replay.chapters import build_outline
 from cluster.telemetry.replay.outline import Chapter, Outline, PlaybackProgress

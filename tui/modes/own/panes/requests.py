@@ -5,7 +5,8 @@ from collections.abc import Iterator
 from cluster.commands import display_command
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.display.server_names import name_servers
-from cluster.telemetry.event_types.traffic import PHASE_STARTING, RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
+from cluster.telemetry.event_types.traffic import PHASE_STARTING
 from cluster.telemetry.reducers.request_groups import RequestGroup
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls

@@ -19,6 +19,7 @@ from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.recorded_trace import END_OF_TIME_US, load_observed_run
 from cluster.lab.session.recording import Recording
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MESSAGE_HELD, MessagesLogged
 from cluster.telemetry.event_types.reported_state import StateReported
 from cluster.telemetry.events import Event, ProcessChanged, RoleReported
 from cluster.telemetry.view import ClusterView
@@ -113,7 +114,7 @@ class UserNodeTimeline(PollingTimeline):
         for number, record in sorted(self._debugger.run.undelivered.items()):
             traced = self._debugger.run.trace.find_message(number)
             # These are the held messages and, in a frozen lab, also the messages in flight.
-            if traced is not None and (is_frozen or record.state == traffic.MESSAGE_HELD):
+            if traced is not None and (is_frozen or record.state == MESSAGE_HELD):
                 links.setdefault((traced.sent.sender, traced.sent.receiver), []).append(number)
         return tuple(map(tuple, links.values()))
 
@@ -143,9 +144,7 @@ def _create_run_from_view(view: ClusterView) -> ObservedRun:
     events += [*view.traffic.state_violations, *view.checks.values()]
     events += [traffic.StderrLogged(view.now_us, lines) for lines in view.traffic.stderr.values()]
     records = {**view.traffic.messages, **view.traffic.held}
-    events.append(
-        traffic.MessagesLogged(view.traffic.counts.at_us, tuple(records.values()), view.traffic.messages_skipped)
-    )
+    events.append(MessagesLogged(view.traffic.counts.at_us, tuple(records.values()), view.traffic.messages_skipped))
     for event in (*events, *filter(None, [view.traffic.result])):
         run.add_event(event)
     return run

@@ -7,7 +7,7 @@ from cluster.debugger.diagrams.diagram_rows import HELD
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.playback import Playback
 from cluster.lab.session.recording import Recording
-from cluster.telemetry.event_types.traffic import InterceptionChanged, MessagesLogged, MessagesManipulated
+from cluster.telemetry.event_types.messages import InterceptionChanged, MessagesLogged, MessagesManipulated
 from cluster.telemetry.events import Event, FreezeChanged
 from tui.modes.debugger.auto_scroll import AutoScroll
 from tui.modes.debugger.panes import selection

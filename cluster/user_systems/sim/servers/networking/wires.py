@@ -7,6 +7,7 @@ from cluster.commands.targets import CLIENT
 from cluster.core.types import MS, Micros
 from cluster.faults.plan import RETRANSMIT_US
 from cluster.telemetry.event_types import traffic
+from cluster.telemetry.event_types.messages import MESSAGE_DELIVERED, MESSAGE_DROPPED, MessageRecord, MessagesLogged
 from cluster.telemetry.specs import UserNodeOptions
 from cluster.user_systems.latency import sample_latency
 from cluster.user_systems.proxy.links import Link, LinkTable
@@ -30,7 +31,7 @@ class PacketLog:
 
     def __init__(self, nodes: Sequence[str]) -> None:
         self._names = {CLIENT: traffic.ALL_CLIENTS} | {node: node for node in nodes}
-        self._records: list[traffic.MessageRecord] = []
+        self._records: list[MessageRecord] = []
         self._count = self._taken_count = 0
 
     def add(
@@ -49,20 +50,20 @@ class PacketLog:
             return
         self._count += 1
         if self._count <= _PACKETS_MAX:
-            state = traffic.MESSAGE_DROPPED if loss else traffic.MESSAGE_DELIVERED
+            state = MESSAGE_DROPPED if loss else MESSAGE_DELIVERED
             whole = f',"piece_of":{write_bytes}' if write_bytes else ""
             body = f'{{"bytes":{size_bytes}{whole}}}'
             fault = link.fault.fault_id if loss else 0
             self._records.append(
-                traffic.MessageRecord(
+                MessageRecord(
                     self._count, sent_us, source, source, target, kind, body, size_bytes, state, now_us, loss, fault
                 )
             )
 
-    def take(self, now_us: Micros) -> traffic.MessagesLogged:
+    def take(self, now_us: Micros) -> MessagesLogged:
         records, self._records = tuple(self._records), []
         skipped, self._taken_count = self._count - self._taken_count - len(records), self._count
-        return traffic.MessagesLogged(now_us, records, skipped)
+        return MessagesLogged(now_us, records, skipped)
 
 
 class Wires:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.recorded_trace import END_OF_TIME_US
 from cluster.lab.session.recording import Recording
-from cluster.telemetry.event_types.traffic import RequestRecord, RequestsLogged
+from cluster.telemetry.event_types.requests import RequestRecord, RequestsLogged
 
 RECORDING = Path(__file__).parents[4] / "released/03a7d3d73/recording-1-application.flt"
 NAMES = ("buyer", "web", "worker", "redis", "db", "bank", "mail", "search", "audit")

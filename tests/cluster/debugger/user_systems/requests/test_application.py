@@ -7,13 +7,9 @@ from cluster.debugger.user_systems.evidence import SIMULATED_RUN
 from cluster.debugger.user_systems.requests.debugger import RequestDebugger
 from cluster.debugger.user_systems.steps import find_story_step
 from cluster.failure_story.model import StoryLine
-from cluster.telemetry.event_types.traffic import (
-    MessageRecord,
-    MessagesLogged,
-    RequestsLogged,
-    StderrLine,
-    StderrLogged,
-)
+from cluster.telemetry.event_types.messages import MessageRecord, MessagesLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
+from cluster.telemetry.event_types.traffic import StderrLine, StderrLogged
 from cluster.telemetry.events import ProcessChanged, UnexpectedExit
 from tests.cluster.debugger.user_systems.requests.application_runs import build_run, request
 

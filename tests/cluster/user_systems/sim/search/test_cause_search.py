@@ -7,7 +7,9 @@ import pytest
 from cluster.check.violation import UNKNOWN
 from cluster.core.errors import EnvironmentFailed
 from cluster.failure_story.diagnosis import Cause
-from cluster.telemetry.event_types.traffic import PHASE_RUNNING, MessagesLogged, PhaseChanged, RunChecked
+from cluster.telemetry.event_types.messages import MessagesLogged
+from cluster.telemetry.event_types.run_results import RunChecked
+from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged
 from cluster.telemetry.events import CheckStatusChanged, FaultEnded
 from cluster.telemetry.history.history_line import NOT_SWAPPED, HistoryLine
 from cluster.user_systems.sim.run.outcome import Finding, ProgramOutcome

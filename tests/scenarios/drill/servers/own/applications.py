@@ -2,7 +2,7 @@
 
 from itertools import count
 
-from cluster.telemetry.event_types.traffic import RequestRecord
+from cluster.telemetry.event_types.requests import RequestRecord
 from scenarios.drill.servers.own.baseline import measure_baseline
 from scenarios.drill.servers.own.calls import Call, Kind, Route
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from cluster.telemetry.event_types.traffic import RequestsLogged
+from cluster.telemetry.event_types.requests import RequestsLogged
 from scenarios.drill.servers.alerts import ServerAlertMonitor
 from scenarios.drill.servers.observer import ServerObserver
 from scenarios.drill.servers.own import calls

@@ -22,7 +22,8 @@ from cluster.debugger.user_systems.exchanges import find_turn_stderr, is_truncat
 from cluster.debugger.user_systems.explainer import ObservedProtocols
 from cluster.debugger.user_systems.rendering import format_alteration, format_fields
 from cluster.debugger.user_systems.states import find_state_change, list_fields, state_at
-from cluster.telemetry.event_types.traffic import MessageRecord, StderrLine
+from cluster.telemetry.event_types.messages import MessageRecord
+from cluster.telemetry.event_types.traffic import StderrLine
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.tracing.observed import Delivered, Noted, ObservedMessage
 from cluster.telemetry.tracing.turns import LostMessage, Turn
