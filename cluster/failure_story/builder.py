@@ -11,7 +11,6 @@ from cluster.failure_story.applications.selection import CheckSelection
 from cluster.failure_story.context import Context
 from cluster.failure_story.diagnosis import Diagnosis
 from cluster.failure_story.fault_lines import add_causes, describe_fault, name_struck_request
-from cluster.failure_story.legacy import read_cause
 from cluster.failure_story.milestones import add_milestones
 from cluster.failure_story.model import FailureStory, StoryLine, order_line
 from cluster.failure_story.processes import select_dead_thread
@@ -93,8 +92,7 @@ class _StoryWriter:
         lines += select_roles(self._roles, faults, focus, proof)
         lines += select_dead_thread(self._records, proof)
         lines += proof
-        causes = list(map(read_cause, self._diagnosis.causes))
-        lines = add_causes(lines, causes, self._records.crashes)
+        lines = add_causes(lines, self._diagnosis.causes, self._records.crashes)
         return add_milestones(sorted(lines, key=order_line), list(self._records.milestones))
 
     def _write_remarks(self, lines: Sequence[StoryLine]) -> str:

@@ -25,7 +25,7 @@ class Cause(msgspec.Struct, frozen=True):
         text: The event, and the result of undoing it.
         messages: The IDs of the messages that `text` names.
         event: What happened, as a story says it. For an unsynced write, it is the file operation, such as "write log".
-        condition: How the experiment undid the event, such as "if in order". It is "" in an older repro.
+        condition: How the experiment undid the event, such as "if in order".
     """
 
     kind: CauseKind

@@ -614,9 +614,8 @@ def in_tenth_release(tmp_path, monkeypatch):
 @pytest.mark.exhaustive
 @needs("native", "redis-server")
 @pytest.mark.usefixtures("in_tenth_release")
-def test_name_of_a_cell_selects_the_cells_of_all_its_operations(run_json):
-    names = Path("teller-cells.txt").read_text().splitlines()
-    options = ("--for", "2s", "--jobs", "1", *(f"--only={name}" for name in names if "response" in name))
+def test_each_operation_of_a_released_application_has_its_own_row(run_json):
+    options = ("--for", "2s", "--jobs", "1", "--only=teller to ... response lost")
     report = run_json("app", "teller.toml", *options, exit_code=1)
     assert {cell["fault"] for cell in report["cells"]} == {"response lost"}
     assert {cell["request"]: cell["result"] for cell in report["cells"]} == {

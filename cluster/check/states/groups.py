@@ -35,6 +35,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.event_types.reported_state import FIELD_NAME_CHARS_MAX, ID_FIELD
 from cluster.text.escaping import strip_colors
+from cluster.text.phrases import shorten
 
 _NOTES_MAX: Final = 8
 
@@ -104,7 +105,8 @@ class Group:
         self.advice.observe_update(node, fields)
         for name, reason in self.tracker.update(node, fields).items():
             code = f"state {name if name in DOCUMENTED_FIELDS else 'field'}"
-            reading.warnings[code] = f"ignored {name[:FIELD_NAME_CHARS_MAX]!r} in a faultline-state line: {reason}"
+            shown = shorten(name, FIELD_NAME_CHARS_MAX)
+            reading.warnings[code] = f"ignored {shown!r} in a faultline-state line: {reason}"
         self.tracker.end_turn(node, at_us, had_input=False, is_settled=True)
         self.tracker.confirm_leader(node)
         return reading

@@ -108,7 +108,9 @@ def parse_line(message_id: int, sender: str, line: bytes) -> Message:
         flaw = _describe_flaw(document)
         line = msgspec.json.encode({**_decode_fields(msgspec.json.format(line, indent=-1)), "id": message_id})
     header = envelope.body
-    kind = header.type[:TYPE_CHARS_MAX] if type(header.type) is str else ""
+    kind = header.type if type(header.type) is str else ""
+    if len(kind) > TYPE_CHARS_MAX:  # saves a call for every other message
+        kind = shorten(kind, TYPE_CHARS_MAX)
     return Message(message_id, line, sender, envelope.src, envelope.dest, kind, header, flaw=flaw)
 
 

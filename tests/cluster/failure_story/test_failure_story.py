@@ -138,15 +138,8 @@ def test_power_loss_names_its_point_and_the_change_of_the_write(events):
     ]
 
 
-@pytest.mark.parametrize(
-    "cause",
-    [
-        Cause("unsynced-write", 1, 5800 * MS, "n1", "reworded", event="write it's", condition="if kept"),
-        Cause("unsynced-write", 1, 5800 * MS, "n1", "n1 lost the unsynced 'write it's' of 5.800 s; kept, it passes"),
-    ],
-    ids=["fields", "released text"],
-)
-def test_change_is_lost_before_a_restart_at_the_same_instant(cause):
+def test_change_is_lost_before_a_restart_at_the_same_instant():
+    cause = Cause("unsynced-write", 1, 5800 * MS, "n1", "reworded", event="write it's", condition="if kept")
     began, ended = fault(1, 6000, 6000, "power n1")
     items = (began, process(6000, "down"), lose(6000, (5800, "write b")), ended, process(6000, "starting"))
     assert tell("acked", *LOST, *items, diagnosis=Diagnosis("acked", (cause,), runs=1))[2:5] == [

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from operator import attrgetter
 
 from cluster.core.types import MS, Micros
+from cluster.server_file.secret_references import hide_secrets
 from cluster.user_systems.protocol.message import Message
 from cluster.user_systems.sim.setup import Pin
 
@@ -19,14 +20,15 @@ _sent_us = attrgetter("sent_us")
 
 
 class Pins:
-    """Matches the messages of one run to pins, which must be in time order."""
+    """Matches the messages of one run to pins, which must be in time order. Their types lack the `secrets`."""
 
-    def __init__(self, pins: Sequence[Pin]) -> None:
+    def __init__(self, pins: Sequence[Pin], secrets: Sequence[str] = ()) -> None:
+        self._secrets = secrets
         self._by_kind: dict[tuple[str, str, str], list[Pin]] = defaultdict(list)
         self._responses = {(pin.sender, pin.dest, pin.in_reply_to): pin for pin in pins}
         self._used: set[Pin] = set()
         for pin in pins:
-            self._by_kind[pin.sender, pin.dest, pin.type].append(pin)
+            self._by_kind[pin.sender, pin.dest, hide_secrets(pin.type, secrets)].append(pin)
 
     def apply(self, message: Message, now_us: Micros, number: int) -> tuple[Micros, int]:
         """Return the send time and the number from which to derive a message's choices, and set any forced delay."""
@@ -40,7 +42,7 @@ class Pins:
         return pin.sent_us, pin.number
 
     def _match(self, message: Message, now_us: Micros, number: int) -> Pin | None:
-        pins = self._by_kind.get((message.sender, message.dest, message.type), [])
+        pins = self._by_kind.get((message.sender, message.dest, hide_secrets(message.type, self._secrets)), [])
 
         def find_nearest(shift_max_us: Micros) -> Pin | None:
             first = bisect_left(pins, now_us - shift_max_us, key=_sent_us)

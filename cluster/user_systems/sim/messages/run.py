@@ -49,7 +49,7 @@ class MessageRun(Run):
         self._engine.network.log.set_rate_limit(0 if self._listener is None else sys.maxsize)
         self._engine.network.log.body_chars_max = SIMULATED_BODY_CHARS_MAX
         self._engine.network.log.secrets = self._secrets
-        self._pins = Pins(setup.pins)
+        self._pins = Pins(setup.pins, self._secrets)
         self._loops = LoopDetector(setup.nodes, setup.loop_stop)
         self._overrides = {override.message: override.delay_us for override in setup.overrides}
         self._delayed: list[Message] = []  # by an override

@@ -56,9 +56,27 @@ def migrate(document: Document, version: int) -> Document:
     setup = add_defaults(setup, extends_final_checks=setup.get("checks_writes", False))  # since version 12
     plan = add_defaults(document.get("plan") or {}, numbers_repetitions=False)
     migrated = document | {"format": FORMAT, "setup": setup, "plan": plan}
+    if isinstance(diagnosis := document.get("diagnosis"), dict) and isinstance(diagnosis.get("causes"), list):
+        migrated["diagnosis"] = diagnosis | {"causes": list(map(_add_cause_facts, diagnosis["causes"]))}
     if document.get("dependencies") is None:
         return migrated | {"program": _mask_command(document["program"])}
     return migrated | {"setup": _name_shape_masks(setup), "dependencies": _add_first_shipped(document["dependencies"])}
+
+
+def _add_cause_facts(cause: object) -> object:
+    """Up to version 11, a cause was only a text, such as "m7 (vote n0 → n1) was lost; delivered, it passes"."""
+    if not isinstance(cause, dict) or cause.get("condition") or not isinstance(cause.get("text"), str):
+        return cause
+    event, _, rerun = cause["text"].rpartition("; ")
+    undone = rerun.rpartition(", ")[0]
+    match cause.get("kind"):
+        case "fault":
+            return cause | {"event": event, "condition": "without this"}
+        case "thread-switch":
+            return cause | {"event": event, "condition": undone}
+        case "unsynced-write":
+            event = event[event.find("'") + 1 : event.rfind("'")]
+    return cause | {"event": event, "condition": f"if {undone}"}
 
 
 def _mask_command(program: Document) -> Document:

@@ -50,3 +50,10 @@ def test_secret_name_of_an_edited_field_is_masked():
     [number] = lab.engine.network.held
     lab.command(f"edit m{number} {SECRETS[0]}=2")
     assert lab.records()[number].alteration.path == "***"
+
+
+def test_secret_is_masked_in_a_type_that_is_shortened():
+    lab = start_lab()
+    lab.write("n0", "n1", {"type": "x" * 57 + SECRETS[0]})
+    counters = Redactor(SECRETS).redact(lab.engine.count_traffic())
+    assert "Zq7m" not in repr((lab.records(), counters))

@@ -1,6 +1,7 @@
 from types import SimpleNamespace
 
 from cluster.core.types import MS, SECOND
+from cluster.server_file.secret_references import hide_secrets
 from cluster.user_systems.sim.messages.pins import Pins
 from cluster.user_systems.sim.setup import Pin
 
@@ -23,3 +24,12 @@ def test_forced_delay_applies_only_to_the_first_match():
     pins.apply(first, SECOND, 1)
     pins.apply(second, SECOND, 2)
     assert (first.forced_delay_us, second.forced_delay_us) == (MS, 0)
+
+
+def test_masked_type_matches_only_its_own_secret():
+    secrets = ("Zq7madeUp", "Zq8madeUp")
+    pins = Pins([Pin("n0", "n1", hide_secrets(secrets[0], secrets), SECOND, number=2)], secrets)
+    first, second = vote(), vote()
+    first.type, second.type = secrets
+    assert pins.apply(first, SECOND + MS, 1) == (SECOND, 2)
+    assert pins.apply(second, SECOND + MS, 1) == (SECOND + MS, 1)

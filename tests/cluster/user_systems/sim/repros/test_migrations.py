@@ -12,6 +12,7 @@ from cluster.sim.repros.repro import Repro, encode_repro
 from cluster.sim.repros.repro_format import FORMAT, parse_repro
 from cluster.user_systems.sim.repros import migrations
 from cluster.user_systems.sim.repros.dependencies import are_shipped
+from cluster.user_systems.sim.repros.migrations import migrate
 from cluster.user_systems.sim.repros.repro import encode_program_repro
 from tests import released
 from tui.cli.debug.repro_files import decode_any_repro
@@ -70,3 +71,17 @@ def test_damaged_older_repro_is_rejected(change):
     document = json.loads((RELEASED / "71c7d84b/repro-7.json").read_text()) | change
     with pytest.raises(UsageError, match=r"old\.json: not a faultline repro file"):
         decode_any_repro(json.dumps(document).encode(), "old.json")
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "event", "condition"),
+    [
+        ("unsynced-write", "n1 lost the unsynced 'write it's' of 5.800 s; kept, it passes", "write it's", "if kept"),
+        ("lost", "m7 was lost; delivered, it passes", "m7 was lost", "if delivered"),
+        ("fault", "'at 1 crash n1'; without it, it passes", "'at 1 crash n1'", "without this"),
+    ],
+)
+def test_cause_that_is_only_text_gets_its_facts(kind, text, event, condition):
+    old = {"setup": {}, "program": {}, "diagnosis": {"causes": [{"kind": kind, "text": text}]}}
+    [cause] = migrate(old, 11)["diagnosis"]["causes"]
+    assert (cause["event"], cause["condition"]) == (event, condition)
