@@ -234,10 +234,15 @@ class SubmitCommand(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
 
 
 class Welcome(msgspec.Struct, frozen=True, array_like=True, tag="welcome"):
-    """The first message to an attached client: its name and the current view."""
+    """The first message to an attached client: its name and the current view.
+
+    An operator also gets the lab's `secrets`, to hide them in what its user types. An observer gets none. They are
+    bytes, because an argument or a variable need not be UTF-8.
+    """
 
     client_name: str
     view: ClusterView
+    secrets: tuple[bytes, ...] = ()
 
 
 class EventBatch(msgspec.Struct, frozen=True, array_like=True, tag="heard"):

@@ -11,6 +11,7 @@ Invariants:
 
 import asyncio
 import getpass
+import os
 import signal
 import subprocess
 import time
@@ -139,6 +140,12 @@ class LiveSession:
     def name(self) -> str:
         assert self._connection.welcome is not None, "a session begins with its welcome"
         return self._connection.welcome.client_name
+
+    @property
+    def secrets(self) -> tuple[str, ...]:
+        """The values that the lab masks. An observer gets none."""
+        assert self._connection.welcome is not None, "a session begins with its welcome"
+        return tuple(map(os.fsdecode, self._connection.welcome.secrets))
 
     @property
     def supervisor_pid(self) -> int | None:
