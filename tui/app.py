@@ -44,7 +44,7 @@ from tui.shell.painting.painter import Painter
 from tui.shell.painting.theming import ThemeManager
 from tui.shell.painting.toasts import Toast, draw_toasts
 from tui.shell.painting.urgent_events import is_key_result, is_new_leader
-from tui.shell.privacy import redact_paths
+from tui.shell.privacy import SecretHider, redact_paths
 from tui.shell.quitting import QuitHandler
 from tui.shell.screen import ModeScreen
 from tui.shell.store import CommandResponse, Store
@@ -335,6 +335,8 @@ class FaultlineApp(App[None]):
         # On a mode's screen, `Keyboard` checks them later, when it knows whether an earlier key has opened a prompt.
         if is_new_input and not isinstance(self.screen, ModeScreen):
             field = self.focused
+            if isinstance(field, Input):  # such as that of the command palette, which Textual creates
+                field.highlighter = SecretHider(self.store.ui)
             if isinstance(event, events.Key) and (hint := find_layout_hint(event.key, is_typing=self._is_typing)):
                 self.show_toast(hint, bad=True)
                 return
@@ -418,7 +420,7 @@ class FaultlineApp(App[None]):
             if yes:
                 on_confirm()
 
-        self.push_screen(ConfirmScreen(command, warning, confirmation_word), answered)
+        self.push_screen(ConfirmScreen(self.store.ui.hide_secrets(command), warning, confirmation_word), answered)
 
     def show_toast(self, text: str, *, bad: bool = False) -> None:
         """Show a toast for a few seconds. `bad` marks it as an error."""
@@ -426,7 +428,7 @@ class FaultlineApp(App[None]):
         timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
         if has_audience:
             text = redact_paths(text)
-        toast = Toast(make_printable(text), is_error=bad)
+        toast = Toast(make_printable(self.store.ui.hide_secrets(text)), is_error=bad)
         if bad and toast in self._toasts[-1:]:
             return  # a repeated key would fill the screen with copies
         errors = [each for each in self._toasts if each.is_error and each != toast]  # a newer toast replaces any other

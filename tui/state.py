@@ -30,6 +30,8 @@ Line = list[Span]
 COMMAND_HISTORY_MAX = 200
 # The number of recent keys shown to an audience (see `UiState.presenting`).
 RECENT_KEYS_MAX = 3
+# A secret is hidden while it is still being typed. A shorter start would match ordinary words.
+_SECRET_START_CHARS = 4
 
 
 class PreviewLine(NamedTuple):
@@ -127,7 +129,7 @@ class UiState(msgspec.Struct, frozen=True):
             in other panes.
         zoom: Whether the focused pane is enlarged to replace the other panes.
         follow: Whether logs follow their newest line.
-        filter: The text by which the user filters rows, or "".
+        filter: The text by which the user filters rows, or "". Draw `shown_filter` instead.
         prompt: The open prompt, if any.
         armed: Whether keys may inject faults. The user turns this off as a safety lock.
         observer: Whether this client is read-only.
@@ -176,6 +178,25 @@ class UiState(msgspec.Struct, frozen=True):
     secrets: tuple[str, ...] = ()
     tabs: tuple[Tab, ...] = ()
     records: tuple[ModeState, ...] = ()
+
+    @property
+    def shown_filter(self) -> str:
+        return self.hide_secrets(self.filter)
+
+    def hide_secrets(self, text: str) -> str:
+        """Hide each secret, and each start of one, in a text that the user typed or that quotes such a text.
+
+        Browsers can mirror the screen. Each character becomes an asterisk, so that a caret keeps its place.
+        """
+        shown = list(text)
+        for secret in self.secrets:
+            for start in range(len(text)):
+                length = 0
+                while length < len(secret) and text.startswith(secret[length], start + length):
+                    length += 1
+                if length >= min(_SECRET_START_CHARS, len(secret)):
+                    shown[start : start + length] = "*" * length
+        return "".join(shown)
 
     def mode_state[S: ModeState](self, state_type: type[S]) -> S:
         """Return a mode's state, with default values if it was never set."""

@@ -203,6 +203,7 @@ async def _serve(
         lab = Lab(spec, resources, event_hub, children, tasks, output_files.write_history_line)
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
+        secrets: tuple[str, ...] = ()
     else:
         with imports_without_gc():  # a built-in lab starts faster without these
             from cluster.user_systems.live.executor import UserNodeExecutor  # noqa: PLC0415
@@ -213,12 +214,14 @@ async def _serve(
         )
         executor = UserNodeExecutor(lab)
         start = partial(lab.start, executor.execute)
+        secrets = lab.target.secrets
     attach_server = LabAttachServer(
         event_hub,
         on_command=executor.execute,
         on_shutdown_requested=partial(end, "the operator ended the lab"),
         on_last_operator_left=partial(_end_unless_kept, lab, end),
         on_debug_request=partial(handle_debug_request, lab.nodes, lab.time),
+        secrets=secrets,
     )
     relay = DebugRelay(lab.nodes, lab.time, attach_server, output_files.write_trace_frame)
     collector = Collector(

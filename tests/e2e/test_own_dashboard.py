@@ -64,21 +64,3 @@ def test_dropped_message_is_explained_and_quitting_runs_the_final_checks(termina
 def test_startup_failure_restores_the_terminal_and_names_the_cause(terminal, runtime):
     terminal.start("own", *NODE, "import", "-n", "1", XDG_STATE_HOME=str(runtime / "state"))
     assert "n0 exited with status 1 during init: ModuleNotFoundError" in terminal.wait_for_exit()
-
-
-@pytest.mark.exhaustive
-def test_typed_secret_stays_off_the_screen_and_out_of_the_history(terminal, runtime):
-    state = runtime / "state"
-    terminal.start("own", *NODE, "-n", "1", "-w", "unique-ids", XDG_STATE_HOME=str(state), API_TOKEN="Zq7madeUp42")
-    terminal.until("No active faults", r"\d+ of [\d\s]+ operations ok")
-    terminal.type_line(":note public")
-    terminal.send_bytes(b':send n0 {"type":"generate","as":"Zq7made')
-    assert "Zq7" not in terminal.until(r'"as":"\*{7}')
-    terminal.type_line('Up42"}')
-    assert "Zq7" not in terminal.until(r"sent m\d+ to n0")
-    terminal.press("q")
-    terminal.until("final checks run first")
-    terminal.press("q")
-    terminal.wait_for_exit()
-    saved = b"".join(path.read_bytes() for path in state.rglob("*") if path.is_file())
-    assert (b"note public" in saved, b"Zq7" in saved) == (True, False)

@@ -10,13 +10,16 @@ import subprocess
 import sys
 import zlib
 from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
 from tests.architecture.source import CHECKOUT
 from tests.e2e.cli_process import environment
+from tests.e2e.terminal import Terminal
 from tests.programs import needs
+from tests.tui.web.client import connect
 from tui.cli import COMMAND_MODULES
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.processes]
@@ -112,6 +115,7 @@ SERVERS = (
 NODE_ARGUMENTS = ("--", f"--api-token={SECRETS['node_argument']}", "--secret", SECRETS["node_option"])
 NODES = (sys.executable, "node.py")
 NODE_RUN = ("-n", "1", "-w", "unique-ids", "--for=1s")
+SEND = f'send n0 {{"type": "generate", "as": "{SECRETS["inherited"]}"}}'
 
 
 class User:
@@ -142,12 +146,12 @@ class User:
         for name, text in files.items():
             (folder / name).write_text(text)
 
-    def run(self, *words: str, codes: tuple[int, ...] = (1,)) -> str:
+    def run(self, *words: str, codes: tuple[int, ...] = (1,), typed: str = "") -> str:
         done = subprocess.run(
             [*self.launcher, *words],
             cwd=self.folder,
             env=self.variables,
-            input="",
+            input=typed,
             capture_output=True,
             text=True,
             check=False,
@@ -158,6 +162,10 @@ class User:
         with (self.out / f"{words[0]}.txt").open("a") as file:
             file.write(printed)
         return printed
+
+    def start_dashboard(self, terminal: Terminal, *words: str, **variables: str) -> None:
+        terminal.type_line(f"cd {self.folder}")
+        terminal.start(*words, XDG_STATE_HOME=self.variables["XDG_STATE_HOME"], **variables)
 
     def find_repro(self) -> str:
         return str(min(self.out.glob("repro-*.json")))
@@ -192,6 +200,12 @@ def unpack(data: bytes) -> Iterator[bytes]:
 @pytest.fixture
 def user(runtime: Path, tmp_path: Path) -> User:
     return User(runtime, tmp_path)
+
+
+@pytest.fixture
+def terminal(runtime: Path) -> Iterator[Terminal]:
+    with closing(Terminal(runtime, 80, 24)) as opened:
+        yield opened
 
 
 def run_application(user: User) -> None:
@@ -240,13 +254,23 @@ def run_nodes(user: User) -> None:
     user.run("check", "out/run.flt", "-w", "unique-ids")
 
 
-def attach_to_nodes(user: User) -> None:
-    report = user.run("own", *NODES, *NODE_RUN, "--headless", "--keep", *NODE_ARGUMENTS)
-    lab = re.findall(r"attach\s+([\w-]+)", report)[-1]  # without a name, `attach` would find other labs too
+@contextmanager
+def keep_nodes(user: User) -> Iterator[str]:
+    """Yield the name of a running lab. Without a name, `attach` would find other labs too."""
+    report = user.run("own", *NODES, *NODE_RUN, "--headless", "--keep", "--record=out/run.flt", *NODE_ARGUMENTS)
+    lab = re.findall(r"attach\s+([\w-]+)", report)[-1]
     try:
-        user.run("attach", lab, "--do", f'send n0 {{"type": "generate", "as": "{SECRETS["inherited"]}"}}', codes=(0,))
+        yield lab
     finally:
         user.run("attach", lab, "--stop", codes=(0,))
+
+
+def attach_to_nodes(user: User) -> None:
+    with keep_nodes(user) as lab:
+        printed = user.run("attach", lab, "--do", SEND, "--do", "crash n7", "--do", SEND, "--json", codes=(3,))
+        assert 'not run: send n0 {"type": "generate", "as": "***"}' in printed
+        assert "invalid JSON" in user.run("attach", lab, "--do", f"send n0 {SECRETS['inherited'] * 2}", codes=(2,))
+        assert "unknown command '***" in user.run("attach", lab, "--lines", typed=SECRETS["inherited"], codes=(1, 2))
 
 
 def simulate_nodes(user: User) -> None:
@@ -270,7 +294,6 @@ MARKS = {
     simulate_application: [needs("native")],
     tabulate_application: [needs("native")],
     validate_application: [pytest.mark.slow],
-    attach_to_nodes: [pytest.mark.slow],
 }
 
 
@@ -283,6 +306,53 @@ def test_every_command_is_searched_or_known_to_get_no_secret():
 def test_no_output_has_any_part_of_a_secret(user, run):
     run(user)
     assert user.commands == RUNS[run]
+    assert user.list_leaks() == []
+
+
+def type_secrets(terminal: Terminal) -> str:
+    """Type a secret as a filter, an invalid command and a command, and quit. Return the screens."""
+    screens = [terminal.until("operations ok")]
+    terminal.type_line(f"/{SECRETS['node_option']}")
+    screens.append(terminal.until(r"filter \S{27}"))
+    terminal.type_line(f":{SECRETS['node_argument']}")
+    screens.append(terminal.until("unknown command"))
+    terminal.type_line(":note public")
+    terminal.type_line(f":{SEND}")
+    screens.append(terminal.until(r"sent m\d+ to n0"))
+    terminal.press("C-q")
+    screens.append(terminal.wait_for_exit())
+    return "\n".join(screens)
+
+
+@needs("tmux")
+def test_attached_dashboard_neither_shows_nor_saves_a_typed_secret(user, terminal):
+    with keep_nodes(user) as lab:
+        user.start_dashboard(terminal, "attach", lab)
+        (user.out / "screens.txt").write_text(type_secrets(terminal))
+    assert any(b"note public" in path.read_bytes() for path in user.out.rglob("*.json"))
+    assert user.list_leaks() == []
+
+
+@needs("tmux")
+async def test_viewer_of_a_shared_lab_receives_no_part_of_a_secret(user, terminal):
+    words = ("own", *NODES, "-n", "1", "-w", "unique-ids", "--share", *NODE_ARGUMENTS)
+    user.start_dashboard(terminal, *words, BILLING_API_TOKEN=SECRETS["inherited"])
+    link = r"http://127\.0\.0\.1:\d+/#[0-9a-f]{32}"
+    async with connect(re.search(link, terminal.until("Browser links", link))[0]) as viewer:
+        terminal.press("Enter")
+        await viewer.wait_for_text("operations ok")
+        terminal.press("Enter")  # the node's details have its log
+        await viewer.wait_for_text("lengths 27 27 27 ***")
+        terminal.press("Escape")
+        terminal.until(gone="lengths")
+        terminal.type_line(f"/{SECRETS['node_option']}")
+        await viewer.wait_until(lambda: re.search(r"filter \S{27}", viewer.text))
+        terminal.type_line(f":{SEND}")
+        await viewer.wait_for_text(" to n0")
+        terminal.press("C-q")
+        await viewer.wait_for_close()
+    terminal.wait_for_exit()
+    (user.out / "received.txt").write_text("\n".join(viewer.received))
     assert user.list_leaks() == []
 
 

@@ -32,7 +32,6 @@ from tui.state import UiState
 lazy from tui.app import FaultlineApp
 lazy from tui.cli.menu.entries import list_menu_entries  # imports every catalog
 lazy from tui.shell.config import load_config, save_history
-lazy from tui.shell.typed_secrets import hide_typed
 lazy from tui.terminal.driver import TerminalOutputDriver
 
 if TYPE_CHECKING:
@@ -92,7 +91,7 @@ def _load_menu() -> Iterator[MenuEntry]:
 
 
 def _list_public_history(ui: UiState) -> list[str]:
-    return [line for line in ui.history if hide_typed(line, ui.secrets) == line]
+    return [line for line in ui.history if ui.hide_secrets(line) == line]
 
 
 async def run_app(

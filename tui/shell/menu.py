@@ -127,7 +127,8 @@ class MenuScreen(Overlay, PrivateScreen):
 
     def render_header(self, ui: UiState) -> Row:
         if self._query:
-            return (Span("MENU  ", "title"), Span("filter ", "dim"), Span(self._query, "accent"), Span(" ", "caret"))
+            query = ui.hide_secrets(self._query)
+            return (Span("MENU  ", "title"), Span("filter ", "dim"), Span(query, "accent"), Span(" ", "caret"))
         return (Span("MENU  ", "title"), Span("type to filter: drill, talk, server, incident, recent", "dim"))
 
     def render_footer(self, rows_below: int) -> Row:

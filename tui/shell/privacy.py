@@ -1,13 +1,26 @@
-"""Hides PIDs, user names and directories while the dashboard is shown to an audience. No event is removed."""
+"""Hides PIDs, user names, directories and typed secrets from an audience. No event is removed."""
 
 import re
 
 from msgspec.structs import replace
+from rich.highlighter import Highlighter
+from rich.text import Text
 
 from cluster.telemetry.reducers.log_lines import LogLine
 from cluster.telemetry.view import ClusterView
+from tui.state import UiState
 
 _DIRECTORY_PREFIX = re.compile(r"(?<![^\s('\"=])~?/(?:[^\s/:]+/)*")
+
+
+class SecretHider(Highlighter):
+    """Hides the secrets in what one of Textual's text fields draws. The field's value keeps them."""
+
+    def __init__(self, ui: UiState) -> None:
+        self._ui = ui
+
+    def highlight(self, text: Text) -> None:
+        text.plain = self._ui.hide_secrets(text.plain)
 
 
 def redact_view(view: ClusterView) -> ClusterView:

@@ -13,6 +13,7 @@ Invariant: a screen receives its data through `repaint` and reports input as mes
 
 from typing import ClassVar
 
+from msgspec.structs import replace
 from textual import events
 from textual.app import ComposeResult
 from textual.containers import Vertical
@@ -24,8 +25,7 @@ from tui.shell.mode import View
 from tui.shell.painting.footer import key_rows, preview_height, prompt_rows, recent_key_rows
 from tui.shell.painting.painter import Painter, Pane
 from tui.shell.painting.toasts import Toast, draw_toasts, measure_status_room, share_status_row
-from tui.shell.typed_secrets import hide_in_prompt
-from tui.state import ModeView, Row, Span, UiState
+from tui.state import ModeView, Prompt, Row, Span, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.borders import fill_to_width
 from tui.widgets.drawing.spans import width_of
@@ -257,7 +257,7 @@ class ModeScreen(CompleteFrames):
         status = self._find_widget("status")
         toast_rows = draw_toasts(self.toasts, self.size.width)
         if ui.prompt is not None:
-            prompt = hide_in_prompt(ui.prompt, ui.secrets)
+            prompt = _hide_secrets(ui.prompt, ui)
             rows = prompt_rows(prompt, narrator.content_width, narrator.content_height + 1)
             rows += [()] * (narrator.content_height + 1 - len(rows))
             changed += narrator.show(rows[:-1]) + status.show(rows[-1:] + toast_rows)
@@ -317,6 +317,11 @@ class ModeScreen(CompleteFrames):
     def on_paste(self, event: events.Paste) -> None:
         event.stop()
         self.post_message(self.KeyPressed("paste", event.text))
+
+
+def _hide_secrets(prompt: Prompt, ui: UiState) -> Prompt:
+    preview = tuple(line._replace(text=ui.hide_secrets(line.text)) for line in prompt.preview)
+    return replace(prompt, value=ui.hide_secrets(prompt.value), preview=preview)
 
 
 def _shade(rows: list[Row], width: int, height: int) -> list[Row]:

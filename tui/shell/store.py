@@ -25,7 +25,6 @@ from cluster.telemetry.view import ClusterView
 from tui.shell.input.verbs import find_verb
 from tui.shell.painting.urgent_events import COUNTER_EVENTS
 from tui.shell.reducer import Change, reduce
-from tui.shell.typed_secrets import hide_typed
 from tui.state import ModeView, StatusText, UiState
 
 # The number of pending commands that are tracked. Beyond it, the oldest is forgotten.
@@ -167,7 +166,7 @@ class Store:
     def track_command(self, request: int, text: str) -> None:
         """Record a sent command under its request ID, so that its response can be matched to it."""
         self.set_ui_fields(is_new_user=False)
-        self._pending_commands[request] = hide_typed(text, self.ui.secrets)
+        self._pending_commands[request] = self.ui.hide_secrets(text)
         while len(self._pending_commands) > UNANSWERED_COMMANDS_MAX:
             del self._pending_commands[next(iter(self._pending_commands))]
         if self.ui.silent_s:

@@ -110,7 +110,7 @@ def render_chapter_summary(position: PlaybackProgress, ui: UiState, width: int) 
     if ui.filter:
         spans += [
             Span("filter ", "dim"),
-            Span(ui.filter, "accent"),
+            Span(ui.shown_filter, "accent"),
             Span(_describe_match_count(position.matches), "dim"),
             Span("  "),
         ]

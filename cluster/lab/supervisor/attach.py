@@ -4,11 +4,15 @@ A client first receives the current view, and then every event.
 
 A slow client must not block the lab, so each client has a bounded queue (`PendingEvents`). If the queue fills up, the
 client is disconnected.
+
+Only an operator receives the lab's secrets. That gives it nothing new: the socket's directory admits only the user who
+started the lab, and that user can read the arguments and the environment of its processes.
 """
 
 import asyncio
+import os
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from msgspec.structs import replace
@@ -162,15 +166,14 @@ class CommandHandler(Protocol):
     def __call__(self, client_name: str, request_id: int, text: str, is_observer: bool, /) -> None: ...
 
 
-def _encode_welcome(name: str, view: ClusterView) -> bytes:
-    """Encode the `Welcome` message, which gives a client its name and the view."""
+def _encode_welcome(name: str, view: ClusterView, secrets: tuple[bytes, ...]) -> bytes:
     try:
-        return CONTROL.encode(Welcome(name, view))
+        return CONTROL.encode(Welcome(name, view, secrets))
     except ProtocolError:
         # The frame is too large. Omit the heartbeat history, and keep only the newest stderr lines and messages of
         # user-supplied nodes. The client rebuilds these from later events.
         smaller = replace(view, heartbeat_reports={}, heartbeat_archive={}, traffic=without_backlog(view.traffic))
-        return CONTROL.encode(Welcome(name, smaller))
+        return CONTROL.encode(Welcome(name, smaller, secrets))
 
 
 class AttachedClient:
@@ -192,6 +195,10 @@ class AttachedClient:
         self._has_set_breakpoints = False
         self._inbox: deque[SubmitCommand | Goodbye | PauseEvents] = deque()
         self._next_slice: asyncio.Handle | None = None
+
+    def send_welcome(self, view: ClusterView) -> None:
+        secrets = () if self.observer else self._server.secrets
+        self._connection.write(_encode_welcome(self.name, view, secrets))
 
     def queue_event(self, event: Event) -> None:
         """Queue an event and schedule a flush. Disconnect the client if its queue is full."""
@@ -233,7 +240,7 @@ class AttachedClient:
         self._pending = PendingEvents()
         self._trace_frames.clear()
         if not paused:
-            self._connection.write(_encode_welcome(self.name, view))
+            self.send_welcome(view)
 
     def _schedule_flush(self, due_s: float) -> None:
         if self._flush_timer is not None:
@@ -325,6 +332,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         on_shutdown_requested: Ends the lab, at an operator's request.
         on_last_operator_left: May end the lab, and returns whether it does.
         on_debug_request: Handles a debugger's request to set breakpoints or to continue.
+        secrets: The values that the lab masks.
     """
 
     def __init__(
@@ -334,6 +342,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         on_shutdown_requested: Callable[[], None],
         on_last_operator_left: Callable[[], bool],
         on_debug_request: Callable[[SetBreakpoints | ResumeNodes], None],
+        secrets: Sequence[str] = (),
     ) -> None:
         super().__init__(ATTACHED_CLIENTS_MAX)
         self._event_hub = event_hub
@@ -341,6 +350,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         self._on_shutdown_requested = on_shutdown_requested
         self._on_last_operator_left = on_last_operator_left
         self.on_debug_request = on_debug_request
+        self.secrets = tuple(map(os.fsencode, secrets))
         self.has_had_operator = False
         event_hub.listen(self._broadcast)
 
@@ -375,7 +385,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         client = AttachedClient(self, connection, name, hello.observer)
         self.has_had_operator |= not hello.observer
         # Send the view first and attach before the next event, so that no event falls between the two.
-        connection.write(_encode_welcome(name, self.view))
+        client.send_welcome(self.view)
         self.attach(client)
         self._event_hub.emit(AttachmentChanged(now_us(), name, is_attached=True, observer=hello.observer))
         return client

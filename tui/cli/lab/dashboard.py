@@ -37,7 +37,6 @@ from tui.state import UiState
 lazy from cluster.reports.user_node_report import derive_user_node_verdict
 lazy from cluster.server_file.passwords import omit_ordinary
 lazy from cluster.text.output_files import write_output
-lazy from cluster.user_systems.targets import kind_of
 lazy from tui.app import DashboardOptions
 lazy from tui.cli.lab.summary import format_exit_summary
 lazy from tui.cli.own.final_checks import format_verdict, needs_final_checks, run_final_checks
@@ -108,7 +107,8 @@ async def _start_and_show(
     session = await LiveSession.open(spec)
     if spec.tracing or spec.rolling_trace:
         session.buffer_trace()  # the nodes start before the dashboard does
-    ui = UiState(ascii=ascii_only, secrets=_list_secrets(spec)).with_mode_fields(LabState, recording=bool(spec.record))
+    ui = UiState(ascii=ascii_only, secrets=omit_ordinary(session.secrets))
+    ui = ui.with_mode_fields(LabState, recording=bool(spec.record))
     script = ScriptTracker(script_steps, session.name)
     if session.initial.has_user_nodes:
         await loading
@@ -126,15 +126,10 @@ async def _start_and_show(
     return code
 
 
-def _list_secrets(spec: LabSpec) -> tuple[str, ...]:
-    if spec.user_nodes is None:
-        return ()
-    return omit_ordinary(kind_of(spec.user_nodes.servers, spec.user_nodes.command, os.environ).list_secrets())
-
-
 async def _attach_and_show(run_dir: str, observe: bool, theme: str, ascii_only: bool) -> int:
     session = await LiveSession.attach(run_dir, observer=observe)
-    code = await _show_session(session, session.initial, UiState(ascii=ascii_only, observer=observe), theme)
+    ui = UiState(ascii=ascii_only, observer=observe, secrets=omit_ordinary(session.secrets))
+    code = await _show_session(session, session.initial, ui, theme)
     _report_if_still_running(session)
     return code
 

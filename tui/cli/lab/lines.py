@@ -21,6 +21,7 @@ from cluster.core.errors import FaultlineError, UsageError
 from cluster.lab.session.live import LiveSession
 from cluster.reports.skips import RunWarning, Skips, list_file_warnings
 from cluster.scripts.results import ScriptTracker
+from cluster.server_file.passwords import omit_ordinary
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.queries.roster import build_roster
 from cluster.telemetry.specs import LabSpec
@@ -100,7 +101,8 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     home = state_home()
     at_once = load_config({}, os.environ, config_file(), home).of("quit") == "at-once"
     source = sys.stdin.fileno()
-    store = Store(session.initial, UiState(observer=session.observer), client_name=session.name)
+    ui = UiState(observer=session.observer, secrets=omit_ordinary(session.secrets))
+    store = Store(session.initial, ui, client_name=session.name)
     export_lab_metrics(lambda: store.view)
     client = LineClient(session, store, steps, interactive=os.isatty(source), skip_quit_confirmation=at_once)
     lines = InputLines(source, client.handle_line, client.handle_eof, client.terminate)
@@ -283,7 +285,7 @@ class LineClient:
             )
             # A column number is useless when spoken.
             problem = error.problem if isinstance(error, ParseError) else str(error)
-            print_line(f"Error: {plain_text.with_full_stop(problem)}{more}")
+            print_line(f"Error: {plain_text.with_full_stop(self.store.ui.hide_secrets(problem))}{more}")
             self._script_exit_code = USAGE
             return
         if not command.consequence or not self.interactive:

@@ -9,14 +9,15 @@ from pathlib import Path
 import msgspec
 
 from cluster.commands import model, parse
+from cluster.commands.dialect import Dialect
+from cluster.core.errors import UsageError
 from cluster.lab.session.commander import APPLY_TIMEOUT_S, LabCommander
 from cluster.lab.session.driver import READY_TIMEOUT_S
 from cluster.lab.session.live import LiveSession
-from cluster.server_file.passwords import MASK
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.event_types.traffic import PHASE_STARTING
-from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.queries.roster import find_running_leader
+from cluster.telemetry.redaction import Redactor
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, UNKNOWN, VIOLATION, print_error
 
@@ -27,22 +28,16 @@ async def run_commands(run_dir: Path, commands: Sequence[str], *, as_json: bool)
     name = f"shell-{os.getpid()}"
     session = await LiveSession.attach(run_dir, name)
     lab = LabCommander(session)
-    masked_texts: list[str] = []  # only the lab knows its secrets
-
-    def record_masked_text(event: Event) -> None:
-        if isinstance(event, CommandDone) and event.client_name == name and MASK in event.text:
-            masked_texts.append(event.text)
-
-    lab.listeners.append(record_masked_text)
+    mask = Redactor(session.secrets, is_application=lab.view.is_application).redact_error
     entries = []
     code = GOOD
     try:
-        for text in commands:  # a misspelled `heal` must not leave the fault before it active
-            parse(text, lab.view.dialect)
+        for typed in commands:  # a misspelled `heal` must not leave the fault before it active
+            _check_syntax(typed, mask(typed), lab.view.dialect)
         await _wait_for_start(lab)
         for typed in commands:
             result = CommandResult(CommandOutcome.NOT_RUN) if code else await _run_command(lab, typed)
-            text = masked_texts.pop() if masked_texts else typed
+            text = mask(typed)
             entries.append({"text": text, **msgspec.structs.asdict(result)})
             command = "" if result.fault and result.outcome.succeeded else text  # a fault's detail repeats it
             line = ": ".join(filter(None, (result.outcome.replace("_", " "), command, result.detail)))
@@ -55,6 +50,18 @@ async def run_commands(run_dir: Path, commands: Sequence[str], *, as_json: bool)
     if as_json:
         print(json.dumps({"exit_code": code, "lab": run_dir.name, "commands": entries}, ensure_ascii=False))
     return code
+
+
+def _check_syntax(typed: str, masked: str, dialect: Dialect) -> None:
+    """Raise `UsageError` if the command is invalid.
+
+    The error is that of the masked command, because the parser can quote a part of a secret, which no mask would match.
+    """
+    try:
+        parse(typed, dialect)
+    except UsageError:
+        parse(masked, dialect)
+        raise UsageError(f"invalid command {masked!r}: the error is in the masked text") from None
 
 
 async def _wait_for_start(lab: LabCommander) -> None:

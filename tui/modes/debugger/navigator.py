@@ -128,6 +128,7 @@ class DiagramNavigator:
         self._set_state(selection.select_step(self._view.branch, state, fold.step, -1))
 
     def show_notice(self, text: str) -> None:
+        text = self._store.ui.hide_secrets(text)  # it can quote a search or a command
         if text != self._state.notice:
             self._set_state(replace(self._state, notice=text))
 

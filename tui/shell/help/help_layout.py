@@ -47,7 +47,7 @@ def legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> list[Row
     """Lay out the symbols that match `query`."""
     return _fit_to_width(
         list(_matching_symbol_rows(legend, ui, query, width))
-        or [(Span(f"No symbol matches “{query.strip()}”.", "dim"),)],
+        or [(Span(f"No symbol matches “{ui.hide_secrets(query.strip())}”.", "dim"),)],
         ui,
         width,
     )
@@ -94,7 +94,7 @@ def key_rows(
     elif symbols and not entries:
         rows.append((Span("Matching symbols are listed on the right.", "dim"),))
     elif not entries:
-        rows.append((Span(f"No key matches “{query.strip()}”.", "warn"),))
+        rows.append((Span(f"No key matches “{ui.hide_secrets(query.strip())}”.", "warn"),))
     return _fit_to_width(rows, ui, column), lines
 
 

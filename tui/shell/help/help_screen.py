@@ -59,7 +59,7 @@ class HelpScreen(Overlay):
         """Return the title and the search query."""
         title = Span("HELP: LEGEND  " if self._shows_legend else "HELP: KEYS  ", "title")
         if self._query:
-            return (title, Span("search ", "dim"), Span(self._query, "accent"), Span(" ", "caret"))
+            return (title, Span("search ", "dim"), Span(ui.hide_secrets(self._query), "accent"), Span(" ", "caret"))
         return (title, Span("type to search" if self._is_searching else "/ to search", "dim"))
 
     def render_footer(self, rows_below: int) -> Row:

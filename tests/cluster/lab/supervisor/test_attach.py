@@ -30,6 +30,7 @@ from cluster.telemetry.control import (
 )
 from cluster.telemetry.event_types.traffic import TrafficCounted
 from cluster.telemetry.events import AttachmentChanged, CommandDone, Event, FaultPlanChanged, LabClosed, SupervisorTick
+from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.sample_events import opened, ops, process, state
 
 pytestmark = pytest.mark.exhaustive
@@ -63,7 +64,7 @@ class FakeConnection:
 class Room:
     """A client registry with fake connections."""
 
-    def __init__(self, *, ends: bool = True) -> None:
+    def __init__(self, *, ends: bool = True, secrets: tuple[str, ...] = ()) -> None:
         self.event_hub = EventHub()
         self.event_hub.emit(opened())
         self.asked: list[tuple[str, int, str, bool]] = []
@@ -74,6 +75,7 @@ class Room:
             lambda: self.departures.append("shutdown requested"),
             lambda: bool(self.departures.append("last operator left")) or ends,
             lambda _: None,
+            secrets,
         )
 
     def attach(self, name: str = "", *, observer: bool = False) -> tuple[AttachedClient, FakeConnection]:
@@ -419,3 +421,11 @@ async def test_paused_client_still_receives_lab_closed() -> None:
     room.event_hub.emit(LabClosed(1, True, "over"))
     ada.flush(force=True)
     assert isinstance(at_ada.heard[-1], LabClosed)
+
+
+@pytest.mark.parametrize(("observer", "expected"), [(False, (b"Zq7madeUp42", b"Zq7\xff")), (True, ())])
+async def test_only_an_operator_receives_the_secrets(observer: bool, expected: tuple[bytes, ...]) -> None:
+    client, connection = Room(secrets=("Zq7madeUp42", "Zq7\udcff")).attach(observer=observer)
+    client.pause_events(True, EMPTY)
+    client.pause_events(False, EMPTY)
+    assert [message.secrets for message in connection.sent if isinstance(message, Welcome)] == [expected, expected]

@@ -52,7 +52,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     # A notice (feedback on the last key) or the text of a running command replaces the explanation.
     notice = selection.debugger_state(ui).notice
     if view.running_command:
-        text = f"{view.running_command} …{'  esc to cancel' * view.is_cancelable}"
+        text = f"{ui.hide_secrets(view.running_command)} …{'  esc to cancel' * view.is_cancelable}"
     elif row is not None:
         text = explain_row(view.branch.trace, row)
     elif selection.debugger_state(ui).is_timeline_tab:

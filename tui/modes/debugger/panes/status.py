@@ -44,7 +44,7 @@ def _render_search(ui: UiState) -> Row:
     if not ui.filter:
         return ()
     position = selection.debugger_state(ui).match_text
-    return Span("   search ", "dim"), Span(ui.filter, "accent"), Span(f" {position}" if position else "", "text")
+    return Span("   search ", "dim"), Span(ui.shown_filter, "accent"), Span(f" {position}" if position else "", "text")
 
 
 def _render_branch_names(view: DebugView) -> Row:

@@ -25,7 +25,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the conclusion, if any, and the entries, giving the one under the cursor the most room."""
     if story.is_shown(view, ui):
         return story.rows(view, ui, width, height)
-    entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view)
+    entries = _cause_entries(view, ui) if view.reasons or not view.command else _output_entries(view, ui)
     if not entries:
         return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
     selected = min(selection.debugger_state(ui).why_index, len(entries) - 1)
@@ -33,7 +33,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     if conclusion := causality.why_conclusion(view, ui):
         lines += wrap_to_rows(conclusion, width, "accent", lines_max=max(1, height - 2))
     elif view.command:
-        lines.append((Span(view.command, "accent"),))
+        lines.append((Span(ui.hide_secrets(view.command), "accent"),))
     focus = 0
     for index, (prefix, text) in enumerate(entries):
         marked = index == selected and ui.pane == WHY_PANE
@@ -78,9 +78,9 @@ def _cause_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
     return [_build_entry(name_servers(reason.text), f"{reason.step:>{_STEP_COLUMN_WIDTH - 2}} ") for reason in reasons]
 
 
-def _output_entries(view: DebugView) -> list[tuple[str, str]]:
+def _output_entries(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
     """Return an entry for each output line, as (indentation, text)."""
-    return [_build_entry(text) for text in view.output_lines]
+    return [_build_entry(ui.hide_secrets(text)) for text in view.output_lines]
 
 
 def _build_entry(text: str, prefix: str = "") -> tuple[str, str]:

@@ -59,7 +59,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the events that match the filter, around the selected one."""
     lines = filtered_groups(view, ui)
     if not lines:
-        return fit([[Span(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
+        return fit(
+            [[Span(f" no events match {ui.shown_filter!r}" if ui.filter else " no events yet", "dim")]], width, height
+        )
     node_width = measure_label_width(view) + 1
     selected = selected_index(lines, ui)
     entries = {

@@ -49,7 +49,7 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         wordings = ("clients stopped",) if ui.observer else ("clients stopped (w to start)", "clients stopped")
         row += _choose_part(_GAP, wordings, "warn", width - width_of(row))
     if ui.filter:
-        row += _choose_part(f"{_GAP}filter ", (ui.filter, "on"), "accent", width - width_of(row))
+        row += _choose_part(f"{_GAP}filter ", (ui.shown_filter, "on"), "accent", width - width_of(row))
     row += _render_activity(view, ui, width - width_of(row))
     return [clip(row, width)]
 

@@ -111,7 +111,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     key = (view.lab, tuple(view.faults), ui.filter, ui.ascii, width, height)
     if not cache or cache[0][0] != key:
         blocks = list(_filter_blocks(_build_blocks(view), ui.filter.lower().split()))
-        empty: Row = (Span(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim"),)
+        empty: Row = (Span(f" no events match {ui.shown_filter!r}" if ui.filter else " no events yet", "dim"),)
         drawn = _lay_out(blocks, width, height) if blocks else [empty]
         cache[:] = [(key, fit(drawn, width, height, ascii=ui.ascii))]
     return cache[0][1]

@@ -40,7 +40,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     faults = faults[-max(1, height // _ROWS_PER_FAULT, height - len(groups)) :]
     if not groups:
         text = "The servers are starting." if view.traffic.phase == PHASE_STARTING else _EMPTY
-        empty = wrap_to_rows(f"no requests match {ui.filter!r}" if words else text, width, "dim", " ")
+        empty = wrap_to_rows(f"no requests match {ui.shown_filter!r}" if words else text, width, "dim", " ")
         return fit([*faults, *empty], width, height, ascii=ui.ascii)
     drivers = {server.node for server in view.servers if server.is_driver}
     groups.sort(key=lambda each: (each.newest.source not in drivers, each.caller))

@@ -20,7 +20,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         if server and server.is_attached:
             empty = "was already running, so its log is not available"
         text = (
-            f"no lines match {ui.filter!r}"
+            f"no lines match {ui.shown_filter!r}"
             if ui.filter
             else f"{view.name_of(ui.mode_state(LabState).selected_node)} {empty}"
         )

@@ -26,7 +26,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         _render_around_selection(groups, selected_index(groups, ui), view, ui, width, available) if groups else (0, [])
     )
     if not body:
-        placeholder = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
+        placeholder = f"No events match “{ui.shown_filter}”." if view.log and ui.filter.split() else "No events yet."
         body = [(Span(f" {placeholder}", "dim"),)]
     head = [_render_heading(view, ui, below, len(groups), width)] if heading else []
     return fit([*head, *body, *response], width, height, ascii=ui.ascii)
@@ -95,7 +95,7 @@ def _render_heading(view: ClusterView, ui: UiState, entries_below: int, entry_co
     """Return the event count, shortened if necessary to leave room for the filter and the count of newer entries."""
     notices: Row = ()
     if ui.filter.split():
-        notices += (Span(f" · filter “{ui.filter}”", "warn"),)
+        notices += (Span(f" · filter “{ui.shown_filter}”", "warn"),)
     if entries_below:
         notices += (
             Span(f" · {count(entries_below, 'newer entry', 'newer entries')} below: ", "warn"),

@@ -24,7 +24,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     notice = selection.debugger_state(ui).notice
     next_step = ""
     if notice or view.running_command or row is None:
-        text = notice or (f"{view.running_command} …" if view.running_command else "No messages yet.")
+        command = ui.hide_secrets(view.running_command)
+        text = notice or (f"{command} …" if command else "No messages yet.")
     else:
         text, next_step = _explain_row(view.branch.trace, row, selection.selected_message(view, ui))
         text = view.branch.trace.protocols.name_servers(text)
