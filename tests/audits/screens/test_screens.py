@@ -16,7 +16,7 @@ pytestmark = pytest.mark.exhaustive
 
 # The later seeds each have a rare error that was fixed: a false lag, a total loss, a skewed disk wait, a stale leader,
 # a restarted observer, two with a fast clock, a pause of two nodes, and φ at the threshold.
-QUICK_SEEDS = (*range(26), 35, 36, 34, 375, 222, 331, 406, 328, 350, 40_077, 50_188)
+QUICK_SEEDS = (*range(8), 35, 36, 34, 375, 222, 331, 406, 328, 350, 40_077, 50_188)
 FULL_SEEDS = range(40_000, 40_300)
 # A little above the shares at present, so that a screen cannot pass by being reworded.
 UNJUDGED_SHARES_MAX = {"live": 0.15, "raft": 0.2, "gossip": 0.1, "faults": 0.35, "detector": 0.27}

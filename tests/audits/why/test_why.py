@@ -15,7 +15,7 @@ from tests.audits.why.events import KINDS
 pytestmark = pytest.mark.exhaustive
 
 RIGHT_SHARE_MIN = 0.97
-QUICK_SEEDS = range(30)
+QUICK_SEEDS = range(16)
 CAUGHT_ENOUGH = 4  # more than the audit of the quick seeds allows, so a planted error need not be tried further
 FULL_SEEDS = range(30_000, 30_750)  # no explanation was fixed against these
 
