@@ -35,7 +35,20 @@ _PROGRAMS = {
     "server-tutorial.md": ("native", "gdb"),
 }
 # Nothing on these pages runs in real time, so their sweeps need not delay the tests that do.
-_SIMULATED = ("simulation.md", "own-library.md", "invariants.md", "server-tutorial.md")
+_SIMULATED = (
+    *("checking.md", "invariants.md", "own-library.md", "python-api.md", "raft-log.md", "server-tutorial.md"),
+    *("simulation.md", "what-if.md"),
+)
+# CI only parses the commands of these pages. They take long, and the test file beside each page runs the same feature.
+_SLOW = (
+    "failure-detection.md",  # cluster/lab/supervisor/test_tuning_live.py, tui/tools/bench/test_detect.py
+    "incidents.md",  # scenarios/packs/test_runs.py
+    "new-incident.md",  # scenarios/packs/test_manual.py
+    "own-library.md",  # e2e/test_library_example.py
+    "own-tutorial.md",  # e2e/test_own.py
+    "server-causes.md",  # e2e/test_application_drill.py
+    "servers.md",  # e2e/test_database_files.py, e2e/test_real_server_files.py
+)
 
 
 def _blocks(text: str) -> list[tuple[str, str]]:
@@ -138,8 +151,12 @@ def _run_page(text: str, folder: Path) -> None:
 
 
 def _marks(page: Path) -> list[pytest.MarkDecorator]:
-    programs = needs(*_PROGRAMS.get(page.name, ()))
-    return [programs] if page.name in _SIMULATED else [programs, pytest.mark.processes]
+    marks = [needs(*_PROGRAMS.get(page.name, ()))]
+    if page.name not in _SIMULATED:
+        marks.append(pytest.mark.processes)
+    if page.name in _SLOW:
+        marks.append(pytest.mark.slow)
+    return marks
 
 
 @pytest.mark.timeout(900)

@@ -72,6 +72,12 @@ def test_scripted_run_is_recorded_and_a_node_can_be_replayed_alone(runtime):
 
 
 @exhaustive
+def test_passing_run_is_repeated_with_the_next_seed(runtime):
+    report = own(runtime, "-n", "1", "-w", "unique-ids", "--for", "1s", "--seed", "7", "--test-count", "2")
+    assert (report["verdict"], report["runs"], report["seed"]) == ("pass", 2, 8)
+
+
+@exhaustive
 def test_nemesis_run_ends_at_the_first_violation(runtime):
     report = own(runtime, "-n", "3", "--nemesis", "partition", "--for", "1h", defect="local")
     assert (report["verdict"], report["checks"]["linearizable"]["state"]) == ("violation", "violated")

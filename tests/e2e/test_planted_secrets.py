@@ -22,7 +22,7 @@ from tests.programs import needs
 from tests.tui.web.client import connect
 from tui.cli import COMMAND_MODULES
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.processes]
+pytestmark = pytest.mark.exhaustive
 
 WAYS = (
     *("variable", "named_variable", "password_key", "password_param", "token_param", "literal", "argument", "url"),
@@ -291,9 +291,13 @@ RUNS = {
     simulate_nodes: {"sim", "replay", "export", "debug"},
 }
 MARKS = {
+    run_application: [pytest.mark.processes],
     simulate_application: [needs("native")],
     tabulate_application: [needs("native")],
-    validate_application: [pytest.mark.slow],
+    drill_application: [pytest.mark.processes],
+    validate_application: [pytest.mark.processes, pytest.mark.slow],
+    run_nodes: [pytest.mark.processes],
+    attach_to_nodes: [pytest.mark.processes],
 }
 
 
@@ -324,6 +328,7 @@ def type_secrets(terminal: Terminal) -> str:
     return "\n".join(screens)
 
 
+@pytest.mark.processes
 @needs("tmux")
 def test_attached_dashboard_neither_shows_nor_saves_a_typed_secret(user, terminal):
     with keep_nodes(user) as lab:
@@ -333,6 +338,7 @@ def test_attached_dashboard_neither_shows_nor_saves_a_typed_secret(user, termina
     assert user.list_leaks() == []
 
 
+@pytest.mark.processes
 @needs("tmux")
 async def test_viewer_of_a_shared_lab_receives_no_part_of_a_secret(user, terminal):
     words = ("own", *NODES, "-n", "1", "-w", "unique-ids", "--share", *NODE_ARGUMENTS)

@@ -14,6 +14,7 @@ from scenarios.talks.loading import SHIPPED_TALKS, load_talk
 from scenarios.talks.recorded import find_fallback
 from scenarios.talks.talk import Step, Talk
 from tests.e2e.terminal import Terminal
+from tests.marks import slow_except
 from tui.cli.incident.talk_rehearsal import rehearse_talk
 
 pytestmark = [pytest.mark.processes, pytest.mark.exhaustive]
@@ -148,6 +149,7 @@ def test_speaker_leaves_the_script_returns_and_switches_to_the_recording(termina
     terminal.until(rehearsed)
 
 
+@pytest.mark.slow
 def test_live_talk_chooses_its_leader_and_goes_back_into_the_previous_part(terminal, runtime):
     (runtime / "talk.toml").write_text(CHOSEN_LEADER_TALK)
     terminal.start("demo", "--talk", str(runtime / "talk.toml"), "--runs", str(runtime / "runs"))
@@ -191,6 +193,7 @@ def test_speaker_changes_a_simulated_election_and_returns_to_the_script(terminal
     terminal.until(r"shift\+tab Previous +Select")
 
 
+@pytest.mark.slow
 def test_speaker_crashes_the_leader_writes_cuts_a_link_and_returns_to_the_script(runtime):
     with closing(Terminal(runtime, 80, 24)) as terminal:
         terminal.start("demo", "--talk", "raft-safety", "--at", "2", "--runs", str(runtime / "runs"))
@@ -265,6 +268,6 @@ def test_rehearsal_fails_on_a_false_claim_and_keeps_no_fallback(terminal, runtim
     terminal.until("has no recording", "over 2")
 
 
-@pytest.mark.parametrize("name", SHIPPED_TALKS)
+@pytest.mark.parametrize("name", slow_except(SHIPPED_TALKS, ["raft"]))
 def test_shipped_talk_passes_its_rehearsal(name, tmp_path):
     assert rehearse_talk(load_talk(name), tmp_path) == 0

@@ -117,8 +117,8 @@ def test_dashboard_draws_and_applies_a_fault(fixture, request, runtime):
 @pytest.mark.parametrize(
     "arguments",
     [
-        pytest.param(("outbox-double-publish",), id="mqtt"),
-        pytest.param(("lock-leak-crash",), id="redis"),
+        pytest.param(("outbox-double-publish",), id="mqtt", marks=pytest.mark.slow),
+        pytest.param(("lock-leak-crash",), id="redis", marks=pytest.mark.slow),
         pytest.param(("stale-lock-holder", "--backend", "kv=etcd"), id="etcd", marks=needs("etcd")),
     ],
 )
