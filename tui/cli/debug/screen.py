@@ -15,8 +15,10 @@ from tui.modes.picture.formats import add_drawn_formats
 lazy from cluster.debugger.user_systems.run import ObservedRun
 lazy from cluster.lab.session.idle import IdleSession
 lazy from cluster.lab.session.live_debugger import open_live_debugger
+lazy from cluster.server_file.passwords import omit_ordinary
 lazy from cluster.sim.debugging.branching import BranchingDebugger
 lazy from cluster.telemetry.view import ClusterView
+lazy from cluster.user_systems.sim.debugger.program import ProgramDebugger
 lazy from tui.app import DashboardOptions
 lazy from tui.cli.dashboard import DUMB_TERMINALS, build_app, require_terminal, run_app
 lazy from tui.modes.debugger.mode import DebuggerMode
@@ -66,11 +68,13 @@ def show_debugger(
     run = DebugRun(debugger, source, "\n".join(filter(None, (divergence_warning, *notices))))
     run_source = RunSource.SIMULATION if isinstance(debugger, BranchingDebugger) else RunSource.RECORDING
 
-    def connect_console(app: FaultlineApp) -> None:
+    def prepare(app: FaultlineApp) -> None:
+        if own_lab is not None and isinstance(debugger, ProgramDebugger):
+            app.store.set_ui_fields(secrets=omit_ordinary(debugger.list_secrets()))
         if hasattr(debugger, "console"):
             debugger.console = PdbConsole(suspend=app.suspend)
 
-    asyncio.run(_run_debugger_screen(run, run_source, share, own_lab, connect_console))
+    asyncio.run(_run_debugger_screen(run, run_source, share, own_lab, prepare))
     if divergence_warning:
         return print_error(divergence_warning, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION

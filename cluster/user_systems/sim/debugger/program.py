@@ -86,6 +86,9 @@ class ProgramDebugger(BranchingDebugger[ProgramBranch], RequestDebugger[ProgramB
         self._diagnosis = repro.diagnosis if self.run.outcome.trace_hash == repro.trace_hash else None
         self.run.set_diagnosis(self._diagnosis)
 
+    def list_secrets(self) -> tuple[str, ...]:
+        return self._launcher.kind.list_secrets()
+
     def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
         if isinstance(command, debug_commands.Blame):
             return "blame needs an injected bug in the built-in nodes; for your own program, use 'why violation'"

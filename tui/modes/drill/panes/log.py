@@ -224,7 +224,7 @@ def _describe_lines(view: DrillView, ui: UiState) -> Row:
         later = [each for each in view.batches if each.began_s > batch.began_s]
         if later and (state.batch or is_searching):
             period = Span(f" from {format_minutes(batch.began_s)} to {format_minutes(later[0].began_s)}", "warn")
-    filters = ((" of ", state.process_filter), (" matching ", ui.filter))
+    filters = ((" of ", state.process_filter), (" matching ", ui.shown_filter))
     return (
         Span(amount, "dim"),
         period,
@@ -334,4 +334,4 @@ def _explain_empty_log(view: DrillView, ui: UiState) -> str:
         )
     process = ui.mode_state(DrillState).process_filter
     prefix = f" No lines from {process}" if process else " No lines"
-    return f"{prefix}{f' match {ui.filter!r}' if ui.filter else ' in this period'}. Press esc to go back."
+    return f"{prefix}{f' match {ui.shown_filter!r}' if ui.filter else ' in this period'}. Press esc to go back."
