@@ -2,6 +2,7 @@
 
 from cluster.core.errors import UsageError
 from cluster.text.escaping import escape_line
+from cluster.text.phrases import shorten
 
 _QUOTED_CHARS_MAX = 60
 
@@ -17,4 +18,4 @@ class ServerFileError(UsageError):
 
 def quote(text: str) -> str:
     """Quote a value from the file for an error message, shortening it if necessary."""
-    return repr(text if len(text) <= _QUOTED_CHARS_MAX else f"{text[:_QUOTED_CHARS_MAX]}…")
+    return repr(shorten(text, _QUOTED_CHARS_MAX))

@@ -15,6 +15,8 @@ from typing import Any
 import msgspec
 from msgspec import inspect as types
 
+from cluster.text.phrases import shorten
+
 _INVALID = sentinel("_INVALID")  # the result of checking a value that cannot be repaired
 _VALUE_CHARS_MAX = 40
 # Schema type -> (the accepted Python types, its description, a placeholder).
@@ -209,4 +211,4 @@ def _format_value(value: object) -> str:
     if isinstance(value, dict | list):
         return "a table" if isinstance(value, dict) else f"an array of {len(value)}"
     text = repr(value) if isinstance(value, str) else str(value).lower()
-    return text if len(text) <= _VALUE_CHARS_MAX else f"{text[:_VALUE_CHARS_MAX]}…"
+    return shorten(text, _VALUE_CHARS_MAX)

@@ -64,6 +64,7 @@ from cluster.telemetry.tracing.observed import (
     list_field_names,
 )
 from cluster.telemetry.tracing.turns import LostMessage, SentMessage, TraceReport, Turn
+from cluster.text.phrases import shorten
 from cluster.text.plaintext import mask_controls
 
 SUMMARY_CHARS_MAX: Final = 120
@@ -107,7 +108,7 @@ class ObservedExplainer(Explainer):
         """Add the start of the message's body to `summary`."""
         assert isinstance(payload, ObservedMessage)
         record = payload.record
-        body = record.body if len(record.body) <= SUMMARY_CHARS_MAX else f"{record.body[: SUMMARY_CHARS_MAX - 1]}…"
+        body = shorten(record.body, SUMMARY_CHARS_MAX)
         sender, receiver, body = map(mask_controls, (record.sender, record.dest, body))
         return UserMessageSummary(summary.id, summary.kind, sender, receiver, body, record.is_manual, record.alteration)
 

@@ -55,7 +55,7 @@ from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.event_types.messages import Alteration
 from cluster.telemetry.event_types.traffic import ALL_CLIENTS, DISK_TAG
 from cluster.telemetry.tracing.turns import Turn
-from cluster.text.phrases import format_count, join_words
+from cluster.text.phrases import format_count, join_words, shorten
 from cluster.text.plaintext import mask_controls
 
 _VALUE_CHARS_MAX: Final = 40  # `show NODE FIELD` prints the whole value
@@ -73,7 +73,7 @@ def find_leadership_change(turn: Turn) -> Leadership | None:
 
 def format_value(value: FieldValue) -> str:
     text = "null" if value is None else str(value)
-    return text if len(text) <= _VALUE_CHARS_MAX else f"{text[: _VALUE_CHARS_MAX - 1]}…"
+    return shorten(text, _VALUE_CHARS_MAX)
 
 
 def format_fields(fields: Iterable[tuple[str, FieldValue]]) -> str:

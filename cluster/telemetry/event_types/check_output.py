@@ -5,7 +5,7 @@ import re
 import msgspec
 
 from cluster.core.types import Micros
-from cluster.text.phrases import format_count
+from cluster.text.phrases import format_count, shorten
 
 _SUMMARY_CHARS_MAX = 200  # it is a headline
 _CANNOT_RUN = (126, 127)  # a shell's exit codes for a program that is not executable, or missing
@@ -95,4 +95,4 @@ class CheckOutput(msgspec.Struct, frozen=True):
 
 def _abridge(line: str) -> str:
     text = " ".join(line.split())
-    return text if len(text) <= _SUMMARY_CHARS_MAX else f"{text[:_SUMMARY_CHARS_MAX]}…"
+    return shorten(text, _SUMMARY_CHARS_MAX)

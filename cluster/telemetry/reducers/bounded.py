@@ -1,6 +1,7 @@
 """Helpers that truncate text and evict old entries, so that a `ClusterView` has a bounded size."""
 
 from cluster.telemetry.reducers.log_lines import KEY_EVENT_KINDS, LINE_CHARS_MAX, LOG_LINES_MAX, LogLine
+from cluster.text.phrases import shorten
 
 
 def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
@@ -19,7 +20,7 @@ def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
 
 def truncate_line(text: str) -> str:
     """Truncate the text to `LINE_CHARS_MAX` characters, ending with an ellipsis."""
-    return text if len(text) <= LINE_CHARS_MAX else f"{text[: LINE_CHARS_MAX - 1]}…"
+    return shorten(text, LINE_CHARS_MAX)
 
 
 def keep_newest[Key, Value](items: dict[Key, Value], limit: int) -> dict[Key, Value]:

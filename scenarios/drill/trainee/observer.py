@@ -18,6 +18,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
+from cluster.text.phrases import shorten
 from scenarios.drill.trainee.actions import visible_processes
 from scenarios.drill.trainee.log_levels import classify_record
 from scenarios.drill.trainee.log_lines import ObservedLine
@@ -203,7 +204,7 @@ def _request_id(record: SourceRecord) -> str:
         caller, request = record.process, line.get("index")
     if caller and isinstance(request, int):
         return f"{caller}-{request:04}"
-    return _truncate("".join(str(request).split())) if isinstance(request, str | int) else ""
+    return shorten("".join(str(request).split()), VALUE_CHARS_MAX) if isinstance(request, str | int) else ""
 
 
 def _format_fields(record: SourceRecord, display_names: Mapping[str, str]) -> str:
@@ -223,7 +224,7 @@ def _format_fields(record: SourceRecord, display_names: Mapping[str, str]) -> st
     return re.sub(
         r"\s+",
         " ",
-        " ".join(f"{name}={_truncate(_hide_host_paths(format_value(value)))}" for name, value in fields.items()),
+        " ".join(f"{name}={_format_field(value)}" for name, value in fields.items()),
     )
 
 
@@ -244,6 +245,5 @@ def _host_directory_pattern() -> re.Pattern[str]:
     return re.compile(rf"(?<![\w./:-])(?:(?:{known})/{segments}|/{segments}(?=[^\s/]+\.(?:sock|jsonl|py)\b))")
 
 
-def _truncate(value: str) -> str:
-    """Truncate a value to `VALUE_CHARS_MAX` characters, with an ellipsis."""
-    return value if len(value) <= VALUE_CHARS_MAX else f"{value[: VALUE_CHARS_MAX - 1]}…"
+def _format_field(value: object) -> str:
+    return shorten(_hide_host_paths(format_value(value)), VALUE_CHARS_MAX)

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from cluster.server_file.passwords import mask_source_code
 from cluster.text.escaping import escape_line
-from cluster.text.phrases import format_count, join_words
+from cluster.text.phrases import format_count, join_words, shorten
 from scenarios.drill.servers.comparison.differences import Difference
 from scenarios.drill.servers.comparison.listing import Item, Listing
 
@@ -36,7 +36,7 @@ class Wording:
     def clean(self, text: str) -> str:
         """Mask a text, and only then shorten it, because half of a password would not be recognized."""
         text = escape_line(mask_source_code(text, self._passwords))
-        return text if len(text) <= _CHARS_MAX else f"{text[:_CHARS_MAX]}…"
+        return shorten(text, _CHARS_MAX)
 
     def describe_item(self, difference: Difference) -> str:
         """Return a text such as `table cards, rows: now 0 (was 2000)`."""

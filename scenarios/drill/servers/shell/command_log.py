@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from cluster.runtime.platform.processes import read_process
 from cluster.server_file.passwords import mask_credentials, mask_shell_command
 from cluster.text.escaping import escape_line
+from cluster.text.phrases import shorten
 from scenarios.drill.engine.action_records import ActionRecord
 from scenarios.drill.engine.journal import Journal
 from scenarios.drill.trainee.actions import DrillAction, Verb
@@ -227,4 +228,4 @@ def _read_from(path: Path, offset: int) -> bytes:
 
 def _shorten(text: str, chars_max: int = COMMAND_CHARS_MAX) -> str:
     line = escape_line(text.strip())
-    return line if len(line) <= chars_max else f"{line[:chars_max]}…"
+    return shorten(line, chars_max)

@@ -14,6 +14,7 @@ from typing import Any, Final, NamedTuple
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.processes import rundir
 from cluster.text.escaping import escape_controls, escape_line
+from cluster.text.phrases import shorten
 from scenarios.drill.servers.shell import guard
 from scenarios.drill.servers.shell.operations import ACTIONS, Operations
 
@@ -64,7 +65,7 @@ class ScriptResult(NamedTuple):
         if not self.exit_code:
             return ""
         line = self.last_message or f"the check exited with {self.exit_code}, without output"
-        return escape_line(line if len(line) <= _FINDING_CHARS_MAX else f"{line[:_FINDING_CHARS_MAX]}…")
+        return escape_line(shorten(line, _FINDING_CHARS_MAX))
 
 
 @asynccontextmanager
