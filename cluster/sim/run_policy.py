@@ -17,9 +17,9 @@ from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.debugger.debug_commands import LabCommand
 from cluster.scripts.schedule import executed_command
-from cluster.sim.debugging.overrides import RunLater, parse_override
 from cluster.sim.environment import SimEnvironment, mentions_clock_fault
 from cluster.sim.rng import SeededRng
+from cluster.sim.scripting.overrides import RunLater, parse_override
 from cluster.sim.setup import Setup, StagedSetup, runs_gossip_checks
 
 # A run that does not depend on gossip saves steps by gossiping rarely, with a failure detector that is scaled to match.

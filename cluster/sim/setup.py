@@ -13,7 +13,7 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy
 from cluster.core.types import NODES_MAX, Micros, NodeId
-from cluster.sim.reenactment.plan import Reenactment, check_plan
+from cluster.sim.reenactment_plan import Reenactment, check_plan
 
 FAULTS = list_random_kinds(LabKind.BUILT_IN)
 # Maps the name that users see to the kind in `FAULTS`.

@@ -17,13 +17,13 @@ from collections.abc import Iterable, Iterator
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
+from cluster.sim.auditor import Auditor
 from cluster.sim.checking.run_checker import RunListener, ViolationFound
-from cluster.sim.debugging.no_effect import NoEffect
-from cluster.sim.debugging.overrides import Override, Reseed, apply_step_action, format_override, parse_override
-from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.run_policy import uses_live_gossip_rate
+from cluster.sim.scripting.no_effect import NoEffect
+from cluster.sim.scripting.overrides import Override, Reseed, apply_step_action, format_override, parse_override
 from cluster.sim.setup import STEPS_MAX, Setup, runs_gossip_checks
-from cluster.sim.workload.auditor import Auditor
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 from cluster.telemetry.events import CheckStatusChanged, LabClosed
 

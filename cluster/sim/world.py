@@ -18,22 +18,22 @@ from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.faults.fault_table import FaultTable
 from cluster.sim.checking.gossip_checker import GossipChecker
 from cluster.sim.checking.run_checker import RunChecker, RunListener, ViolationFound, combine_listeners
-from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.environment import SimEnvironment, sample_environment
 from cluster.sim.faults.fault_injector import FaultInjector
 from cluster.sim.faults.schedule_run import ScheduleRun
 from cluster.sim.faults.tuner import Tuner
 from cluster.sim.machines.host import Host
 from cluster.sim.machines.network import Link
-from cluster.sim.reenactment.steered_host import SteeredHost
-from cluster.sim.reenactment.steered_link import SteeredLink
-from cluster.sim.reenactment.steered_script import SteeredScriptRun
+from cluster.sim.machines.steered_host import SteeredHost
+from cluster.sim.machines.steered_link import SteeredLink
 from cluster.sim.rng import SeededRng
 from cluster.sim.run_policy import build_policy
 from cluster.sim.scripting.script_revision_1 import Revision1ScriptRun
 from cluster.sim.scripting.script_run import ScriptRun
+from cluster.sim.scripting.steered_script import SteeredScriptRun
 from cluster.sim.setup import Setup
 from cluster.sim.trace_hash import TraceHasher
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.workload.clients import Client
 from cluster.sim.workload.hot_keys import HotKeyChooser
 from cluster.sim.workload.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper

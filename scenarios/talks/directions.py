@@ -11,7 +11,7 @@ from cluster.core.types import Micros
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.debug_commands import LabCommand, parse_pattern_line
 from cluster.debugger.search.patterns import MESSAGE, Pattern
-from cluster.sim.debugging.staged_run import Request
+from cluster.sim.branches.staged_run import Request
 from scenarios.talks.conditions import Condition
 from scenarios.talks.values import Lookup, fill
 

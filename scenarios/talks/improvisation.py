@@ -3,7 +3,7 @@
 from typing import Final
 
 from cluster.core.types import MS, Micros
-from cluster.sim.debugging.staged_run import Action, StagedRun, StartTimers, StepListener
+from cluster.sim.branches.staged_run import Action, StagedRun, StartTimers, StepListener
 from cluster.telemetry.tracing.input_kinds import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, TIMER
 from scenarios.talks.loading import check_direction
 from scenarios.talks.scenes import Scene, choose_why_topic

@@ -17,7 +17,7 @@ from cluster.debugger.debug_commands import LabCommand
 from cluster.debugger.search.pattern_parser import ROLES
 from cluster.debugger.search.patterns import Pattern
 from cluster.lab.supervisor.profiles import check_spec, nodes_of
-from cluster.sim.debugging.staged_run import Request
+from cluster.sim.branches.staged_run import Request
 from cluster.sim.scripting.script_parsing import unsupported_reason
 from cluster.telemetry.tracing.input_kinds import list_numeric_fields
 from cluster.text.documents import DocumentError, parse_toml

@@ -17,8 +17,8 @@ from cluster.debugger.picture.clip import Footage
 from cluster.debugger.search.patterns import matches_message
 from cluster.lab.supervisor.profiles import voters_of
 from cluster.scripts.expectation import ExpectationCheck
-from cluster.sim.debugging.branch import RECORDED_STEPS_MAX
-from cluster.sim.debugging.staged_run import StagedRun, StepListener, start_staged_run
+from cluster.sim.branches.branch import RECORDED_STEPS_MAX
+from cluster.sim.branches.staged_run import StagedRun, StepListener, start_staged_run
 from cluster.telemetry.queries.roster import build_roster
 from scenarios.talks.conditions import Condition
 from scenarios.talks.directions import MessageRule, parse_direction

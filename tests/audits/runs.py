@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
-from cluster.sim.debugging.branch import Branch
-from cluster.sim.debugging.turn_recorder import TurnRecorder
+from cluster.sim.branches.branch import Branch
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.tracing.turns import ExternalEvent
 

@@ -2,11 +2,11 @@
 
 from cluster.commands import parse
 from cluster.core.types import SECOND
-from cluster.sim.debugging.lab_reporter import LabReporter
-from cluster.sim.debugging.turn_recorder import TurnRecorder
+from cluster.sim.branches.lab_reporter import LabReporter
 from cluster.sim.faults.commands import execute_command
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY

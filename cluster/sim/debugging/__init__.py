@@ -1,1 +1,1 @@
-"""Connects a simulated run to `cluster.debugger`, and adds branches to it. Start with `debugger`."""
+"""Connects the branches of a simulated run to `cluster.debugger`. Start with `debugger`."""

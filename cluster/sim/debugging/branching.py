@@ -16,8 +16,8 @@ from cluster.debugger import debug_commands
 from cluster.debugger.debuggable_run import DebuggableRun
 from cluster.debugger.debugger import CommandResult, ReadOnlyDebugger, WriteFile
 from cluster.sim.debugging.comparison import Comparison
-from cluster.sim.debugging.no_effect import NoEffect
-from cluster.sim.debugging.overrides import StepAction
+from cluster.sim.scripting.no_effect import NoEffect
+from cluster.sim.scripting.overrides import StepAction
 
 BRANCHES_MAX: Final = 12
 

@@ -16,7 +16,7 @@ from cluster.debugger.answers.rendering import render
 from cluster.debugger.answers.step_claims import claims_at_step
 from cluster.debugger.answers.violations import CheckFailure, choose_main_violation, describe_violation
 from cluster.debugger.debuggable_run import DebuggableRun
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_faults
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.tracing.turns import TraceRecord, Turn

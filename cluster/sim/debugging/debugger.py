@@ -20,12 +20,11 @@ from cluster.debugger.answers.step_claims import claims_at_step, writes_submitte
 from cluster.debugger.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, WriteFile
 from cluster.debugger.gossip.claims import KeyChanged
 from cluster.debugger.raft.descriptions import describe_match_changes
+from cluster.sim.branches.branch import Branch
 from cluster.sim.debugging.blame import can_blame, find_culprit_step
-from cluster.sim.debugging.branch import Branch
 from cluster.sim.debugging.branching import BRANCHES_MAX, BranchingDebugger
 from cluster.sim.debugging.comparison import Comparison, compare_branches, compare_reenactments, describe_final_state
 from cluster.sim.debugging.node_contents import PART_DESCRIBERS, describe_node_part
-from cluster.sim.debugging.overrides import Override, StepAction, format_override
 from cluster.sim.environment import sample_environment
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.chart import format_answer
@@ -34,6 +33,7 @@ from cluster.sim.questions.question import Question, build_question, drop_fault
 from cluster.sim.questions.reruns import answer_question
 from cluster.sim.repros.repro import build_repro
 from cluster.sim.repros.repro import encode_repro as repro_written
+from cluster.sim.scripting.overrides import Override, StepAction, format_override
 from cluster.sim.setup import Setup
 from cluster.telemetry.display.check_names import display_check
 from cluster.text.escaping import quote_path

@@ -9,7 +9,7 @@ from cluster.commands import display_command, model, parse
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.debugger.traces.trace import RunTrace
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.telemetry.events import FaultBegan, FaultEnded
 
 _STEPS_PER_SEARCH = 1_000

@@ -7,11 +7,11 @@ from cluster.commands.quantities import format_exact_duration
 from cluster.core.policy import Policy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.debugger.debug_commands import Change, Drop, DropFault, LabCommand, ResizeFault
-from cluster.sim.debugging.branch import Branch
-from cluster.sim.debugging.overrides import format_action
+from cluster.sim.branches.branch import Branch
 from cluster.sim.questions.faults import RunFault, find_fault, list_planned_faults
 from cluster.sim.questions.period import find_rumor, outlasts_run
 from cluster.sim.questions.question import describe_change, find_startup_us
+from cluster.sim.scripting.overrides import format_action
 from cluster.text.durations import format_precise_duration
 
 # By default, these are below the election timeout, within its range, and long enough for a suspicion.

@@ -17,10 +17,10 @@ from cluster.check.outages import OutageMeter
 from cluster.core.errors import UsageError
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros, NodeId, Role
-from cluster.sim.debugging.overrides import adds_lab_clients
 from cluster.sim.environment import sample_environment
 from cluster.sim.questions.faults import format_fault, is_new_fault
 from cluster.sim.questions.question import Question
+from cluster.sim.scripting.overrides import adds_lab_clients
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.workload.clients import PROCESS_STEP, TIMED_OUT
 from cluster.telemetry.events import (

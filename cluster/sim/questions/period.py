@@ -13,7 +13,7 @@ from cluster.core.policy import Policy
 from cluster.core.types import SECOND, Micros
 from cluster.debugger.gossip.rumours import matching_rumours
 from cluster.scripts.schedule import executed_command
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.questions.faults import RunFault, list_planned_faults
 from cluster.telemetry.reducers.rumours import STARTUP_RUMOUR
 

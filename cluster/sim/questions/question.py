@@ -15,8 +15,11 @@ from cluster.core.policy import Policy
 from cluster.core.types import MS, Micros
 from cluster.debugger.debug_commands import Change, DelayMessage, Drop, DropFault, LabCommand, ResizeFault
 from cluster.scripts.schedule import executed_command
-from cluster.sim.debugging.branch import Branch
-from cluster.sim.debugging.overrides import (
+from cluster.sim.branches.branch import Branch
+from cluster.sim.environment import sample_environment
+from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, list_faults
+from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_rumor, find_settled_time
+from cluster.sim.scripting.overrides import (
     AddLabClients,
     Override,
     OverrideAction,
@@ -26,9 +29,6 @@ from cluster.sim.debugging.overrides import (
     format_override,
     parse_override,
 )
-from cluster.sim.environment import sample_environment
-from cluster.sim.questions.faults import EVENT_NOUNS, RunFault, find_fault, list_faults
-from cluster.sim.questions.period import Rumor, estimate_timing, extend_period, find_rumor, find_settled_time
 from cluster.sim.setup import Setup
 from cluster.text.durations import format_precise_duration
 from cluster.text.phrases import join_words

@@ -6,7 +6,7 @@ from cluster.core.types import MS, Micros, NodeId
 from cluster.sim.questions import measures as m
 from cluster.sim.questions.observation import Observation, Period, clip_periods
 from cluster.sim.questions.question import Question
-from cluster.sim.reenactment.plan import LiveOutcome
+from cluster.sim.reenactment_plan import LiveOutcome
 
 # A lab reports a gap only when it can tell an outage from slowness, which takes up to this long.
 _REPORT_DELAY_US: Final[Micros] = 1_600 * MS

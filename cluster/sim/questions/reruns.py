@@ -10,7 +10,6 @@ from functools import partial
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.debugger.debug_commands import QUESTION_SEEDS_MIN
-from cluster.sim.debugging.overrides import AddLabClients, Prolong, Reseed
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.measures import compare_sides
 from cluster.sim.questions.notes import list_notes
@@ -19,6 +18,7 @@ from cluster.sim.questions.pair import choose_pair
 from cluster.sim.questions.question import Question
 from cluster.sim.questions.real_run import find_real_run
 from cluster.sim.questions.sentence import build_sentence
+from cluster.sim.scripting.overrides import AddLabClients, Prolong, Reseed
 from cluster.text.durations import format_duration
 
 # All reruns together get about two CPU seconds. The budget is in steps, so that every machine gives the same answer.

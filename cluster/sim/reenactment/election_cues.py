@@ -14,8 +14,8 @@ from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, Micros, NodeId, Role
 from cluster.sim.reenactment.live_run import LiveRun
-from cluster.sim.reenactment.plan import ElectionCues, Majority, VoteRequest
 from cluster.sim.reenactment.window import Window
+from cluster.sim.reenactment_plan import ElectionCues, Majority, VoteRequest
 from cluster.telemetry.events import RoleReported, VoteReported
 
 _TIMEOUTS: Final = (RoleEvent.ELECTION_TIMEOUT, RoleEvent.TIMEOUT_WITHOUT_PRE_VOTE)

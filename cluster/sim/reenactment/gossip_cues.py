@@ -10,8 +10,8 @@ from cluster.core.types import MS, Micros, NodeId
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.sim.reenactment.election_cues import Timeout
 from cluster.sim.reenactment.live_run import LiveRun
-from cluster.sim.reenactment.plan import GossipCues, GossipDelay, GossipRound, HeartbeatHistory
 from cluster.sim.reenactment.window import Window
+from cluster.sim.reenactment_plan import GossipCues, GossipDelay, GossipRound, HeartbeatHistory
 from cluster.telemetry.tracing.gossip_trace import DetectorUpdate
 from cluster.telemetry.tracing.turns import Turn
 

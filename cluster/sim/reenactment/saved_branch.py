@@ -9,10 +9,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros
-from cluster.sim.debugging.branch import Branch
-from cluster.sim.debugging.overrides import parse_override
+from cluster.sim.branches.branch import Branch
 from cluster.sim.reenactment.fidelity import CLIENTS_DIFFER, format_time
-from cluster.sim.reenactment.plan import Reenactment
+from cluster.sim.reenactment_plan import Reenactment
+from cluster.sim.scripting.overrides import parse_override
 
 # allow(prose): a repro stores the time of the first difference only in this sentence, to a tenth of a second
 _DIFFERENCE_TIME: Final = re.compile(r"from (\d{1,9}\.\d) s on")

@@ -18,9 +18,9 @@ from cluster.sim.reenactment.fidelity import Trial, describe_fidelity
 from cluster.sim.reenactment.gossip_cues import TraceReader
 from cluster.sim.reenactment.live_commands import LiveCommand, list_commands
 from cluster.sim.reenactment.live_run import LiveRun
-from cluster.sim.reenactment.plan import GossipCues, LineOrigin, LiveOutcome, Reenactment
 from cluster.sim.reenactment.start import find_policy, find_start_state, list_window_commands
 from cluster.sim.reenactment.window import Window, estimate_quick_duration_us, list_active_faults, list_windows
+from cluster.sim.reenactment_plan import GossipCues, LineOrigin, LiveOutcome, Reenactment
 from cluster.sim.setup import Setup, check_setup
 from cluster.sim.workload.lab_clients import LAB_CLIENT_COUNT
 from cluster.telemetry.events import Event, FaultBegan, LabOpened, RoleReported, RumourLearned, SuspicionChanged

@@ -14,8 +14,8 @@ from cluster.core.raft.membership import Membership
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.sim.reenactment.live_commands import LiveCommand, with_duration
 from cluster.sim.reenactment.live_run import LiveRun, get_time
-from cluster.sim.reenactment.plan import StartState
 from cluster.sim.reenactment.window import Window, list_active_faults
+from cluster.sim.reenactment_plan import StartState
 from cluster.telemetry import events as e
 from cluster.telemetry.profiles import PROFILES, slow_down_for_large_lab
 from cluster.telemetry.specs import LabSpec

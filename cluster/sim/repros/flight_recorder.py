@@ -18,10 +18,10 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.net.wire import CONTROL, encode_event_frames
-from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.repros.repro_format import RECORDING_BYTES_MAX as RECORDING_BYTES_MAX
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry import events as e
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.history.history_line import HistoryLine

@@ -13,13 +13,13 @@ from cluster.check.violation import Violation
 from cluster.commands.script import parse_script_lines
 from cluster.core.errors import UsageError
 from cluster.sim.checking.run_checker import RunListener
-from cluster.sim.debugging.overrides import parse_override
 from cluster.sim.environment import sample_environment
 from cluster.sim.faults.schedule import iter_schedule
 from cluster.sim.repros.flight_recorder import record_run
 from cluster.sim.repros.migrations import migrate
 from cluster.sim.repros.repro_format import FORMAT, StoredRepro, convert_document, parse_repro
 from cluster.sim.run import Outcome, run
+from cluster.sim.scripting.overrides import parse_override
 from cluster.sim.scripting.script_parsing import compile_script
 from cluster.sim.setup import Setup, check_setup
 from cluster.text.escaping import quote_path

@@ -16,9 +16,9 @@ from cluster.core.detect.phi import DETECTORS
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import MS
-from cluster.sim.debugging.lab_reporter import LabReporter
-from cluster.sim.debugging.turn_recorder import TurnRecorder
+from cluster.sim.branches.lab_reporter import LabReporter
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.events import FaultBegan, FaultEnded, SupervisorTick
 from cluster.telemetry.fold import fold
 from cluster.telemetry.tracing.field_changes import read_fields

@@ -25,7 +25,7 @@ from cluster.debugger.raft import election_claims, entry_claims
 from cluster.debugger.raft.nodes import describe_nodes
 from cluster.debugger.search.patterns import event_types
 from cluster.debugger.traces.trace import RunTrace
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.telemetry.tracing.input_kinds import MESSAGE_KINDS, START, TRACE_STARTED
 from cluster.telemetry.tracing.turns import FIELDS, FieldChange, GapCause, TraceInterrupted, Turn
 from tests.cluster.debugger.gossip_verifiers import check_suspicion_answer, is_infection

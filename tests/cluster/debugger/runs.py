@@ -4,9 +4,9 @@ from functools import cache
 
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.traces.trace import RunTrace
-from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.tracing.turns import Turn
 
 # The leader and one follower are partitioned at 1 s, and the majority elects a new leader.

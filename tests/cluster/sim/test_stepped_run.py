@@ -4,10 +4,10 @@ import msgspec
 import pytest
 
 from cluster.commands.settings import bug_settings
-from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.run import Outcome, build_outcome, run
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
 from tests.marks import slow_except
 
 pytestmark = pytest.mark.exhaustive

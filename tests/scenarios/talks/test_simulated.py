@@ -239,6 +239,6 @@ def test_wait_in_vain_names_its_condition_and_what_happened_instead(monkeypatch)
 
 
 def test_wait_that_reaches_the_event_limit_names_its_condition(perform, monkeypatch):
-    monkeypatch.setattr("cluster.sim.debugging.staged_run.RECORDED_STEPS_MAX", 2_000)
+    monkeypatch.setattr("cluster.sim.branches.staged_run.RECORDED_STEPS_MAX", 2_000)
     with pytest.raises(UsageError, match=r"'role leader' did not occur yet.*2,000 events.*crash n1\. Leader: none"):
         perform('do = ["crash n1"]\nuntil = "role leader"')

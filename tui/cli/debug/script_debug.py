@@ -12,7 +12,7 @@ from cluster.reports.skips import FAULT_WITHOUT_EFFECT
 from cluster.scripts.results import LineResult
 from cluster.scripts.schedule import base_run_length_us, default_run_length_us
 from cluster.scripts.verdict import derive_verdict
-from cluster.sim.debugging.branch import RECORDED_STEPS_MAX, Branch
+from cluster.sim.branches.branch import RECORDED_STEPS_MAX, Branch
 from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.run_policy import describe_implied_settings
 from cluster.sim.setup import STEPS_MAX, Setup

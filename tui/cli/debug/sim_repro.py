@@ -12,7 +12,7 @@ import msgspec
 
 from cluster.commands import display_command
 from cluster.reports.base_report import Report
-from cluster.sim.debugging.safeguards import find_expected_violations
+from cluster.sim.branches.safeguards import find_expected_violations
 from cluster.sim.repros.failure_files import FailureFiles
 from cluster.sim.repros.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
 from cluster.sim.repros.repro_search import search_for_violation

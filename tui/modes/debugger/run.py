@@ -36,7 +36,7 @@ from cluster.debugger.user_systems.requests.rows import select_followed
 from cluster.debugger.user_systems.requests.timeline import Entry
 from cluster.debugger.user_systems.run import ObservedRun
 from cluster.debugger.user_systems.steps import find_story_step
-from cluster.sim.debugging.branch import Branch as SimulatedBranch
+from cluster.sim.branches.branch import Branch as SimulatedBranch
 from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.reenactment.saved_branch import find_plan
 from cluster.user_systems.logs.debugging import LogRun

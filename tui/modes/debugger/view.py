@@ -20,7 +20,7 @@ from cluster.telemetry.events import LabOpened
 from tui.state import ModeView
 
 if TYPE_CHECKING:
-    from cluster.sim.reenactment.plan import Reenactment
+    from cluster.sim.reenactment_plan import Reenactment
 
 
 class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.debugger.picture.clip import Clip
 from cluster.debugger.picture.frames import Film
-from cluster.sim.debugging.staged_run import Action as StagedAction
+from cluster.sim.branches.staged_run import Action as StagedAction
 from scenarios.talks.improvisation import improvise
 from scenarios.talks.live import LivePerformance
 from scenarios.talks.recorded import RecordedPerformance

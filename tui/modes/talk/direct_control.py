@@ -8,7 +8,7 @@ from cluster.commands.dialect import LAB
 from cluster.commands.quantities import format_exact_duration
 from cluster.core.errors import UsageError
 from cluster.debugger.debug_commands import DelayMessage, Drop, LabCommand
-from cluster.sim.debugging.staged_run import Action
+from cluster.sim.branches.staged_run import Action
 from cluster.telemetry.tracing.turns import SentMessage
 from scenarios.talks.scenes import Scene
 from tui.modes.talk.state import DELAY_US

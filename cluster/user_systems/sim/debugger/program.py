@@ -27,9 +27,9 @@ from cluster.debugger.user_systems.run import ObservedRun
 from cluster.lab.session.recorded_trace import END_OF_TIME_US
 from cluster.sim.debugging.branching import BRANCHES_MAX, BranchingDebugger
 from cluster.sim.debugging.comparison import Comparison, compare_branches
-from cluster.sim.debugging.no_effect import NoEffect
-from cluster.sim.debugging.overrides import StepAction
 from cluster.sim.faults.schedule import format_timed_command
+from cluster.sim.scripting.no_effect import NoEffect
+from cluster.sim.scripting.overrides import StepAction
 from cluster.telemetry.event_types.command_outcome import CommandOutcome
 from cluster.telemetry.event_types.reported_state import StateViolated
 from cluster.telemetry.event_types.traffic import PHASE_RUNNING, PhaseChanged

@@ -11,7 +11,7 @@ from cluster.debugger.answers.conclusions import conclude
 from cluster.debugger.answers.why import explain_turn
 from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.traces.trace import RunTrace
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.setup import Setup
 from tests.cluster.debugger.runs import election_wins
 

@@ -4,7 +4,7 @@ import pytest
 
 from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.gossip.claims import GossipLost
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.setup import Setup
 from tests.cluster.debugger.runs import election_wins
 

@@ -14,7 +14,7 @@ from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.traces.turn_queries import reports_of
 from cluster.lab.session.recorded_trace import load_recorded_run
 from cluster.lab.session.recording import Recording
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.run import run
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.node_reports.node_state import build_node_state

@@ -7,7 +7,7 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.debugger.answers.claims import FaultStarted, Outage
 from cluster.debugger.debugger import NotReached, ReadOnlyDebugger
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.debugging.debugger import Debugger
 from cluster.sim.setup import Setup
 

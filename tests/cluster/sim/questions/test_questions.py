@@ -9,9 +9,8 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND
 from cluster.debugger.debug_commands import DropFault
 from cluster.lab.workload import client, operation_chooser, router
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.debugging.debugger import Debugger, QuestionResult
-from cluster.sim.debugging.overrides import Reseed, format_override, parse_override
 from cluster.sim.questions import measures
 from cluster.sim.questions.answer import Answer
 from cluster.sim.questions.faults import list_faults
@@ -21,6 +20,7 @@ from cluster.sim.reenactment.live_run import USED_EVENTS
 from cluster.sim.reenactment.search import reenact
 from cluster.sim.repros.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
+from cluster.sim.scripting.overrides import Reseed, format_override, parse_override
 from cluster.sim.setup import Setup
 from cluster.sim.workload import lab_clients
 from cluster.telemetry.events import NodeReady, RoleReported, RumourLearned

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.reenactment.saved_branch import find_plan
 from cluster.sim.reenactment.search import reenact
 from tests.cluster.sim.reenactment.live_runs import is_election, play

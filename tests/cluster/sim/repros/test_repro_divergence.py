@@ -11,7 +11,7 @@ import pytest
 from cluster.core.raft import election
 from cluster.lab.session.recorded_trace import load_recorded_run
 from cluster.lab.session.recording import Recording
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.repros.flight_recorder import RECORDING_BYTES_MAX, decompress_recording, record_run
 from cluster.sim.repros.repro import SIMULATOR_REVISION, build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run

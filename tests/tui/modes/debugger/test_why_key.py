@@ -16,7 +16,7 @@ from cluster.debugger.gossip.claims import RumourCoverage
 from cluster.debugger.traces.turn_queries import reports_of
 from cluster.lab.session import rolling_trace
 from cluster.lab.session.trace_reader import TraceReader
-from cluster.sim.debugging.branch import Branch
+from cluster.sim.branches.branch import Branch
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.events import CheckStatusChanged, FreezeChanged, RumourLearned, SupervisorTick

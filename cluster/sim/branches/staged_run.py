@@ -22,11 +22,11 @@ from cluster.core.policy import Policy
 from cluster.core.types import Micros
 from cluster.debugger.debug_commands import DelayMessage, Drop, LabCommand
 from cluster.scripts.preconditions import check_transfer
-from cluster.sim.debugging.branch import RECORDED_STEPS_MAX, Branch
-from cluster.sim.debugging.overrides import apply_step_action
+from cluster.sim.branches.branch import RECORDED_STEPS_MAX, Branch
 from cluster.sim.faults.commands import USER_ISSUER
 from cluster.sim.machines.network import Link
 from cluster.sim.scripting.expectations import OpenExpectations
+from cluster.sim.scripting.overrides import apply_step_action
 from cluster.sim.scripting.script_commands import execute_immediate
 from cluster.sim.setup import StagedSetup
 from cluster.sim.workload.script_clients import StagedClient, to_client_operation

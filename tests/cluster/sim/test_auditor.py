@@ -5,10 +5,10 @@ import pytest
 from cluster.core.kv.ops import Reply, Scan
 from cluster.core.kv.store import Store
 from cluster.core.types import MS
+from cluster.sim.auditor import CHECK_NAME, Auditor
 from cluster.sim.repros.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.sim.workload.auditor import CHECK_NAME, Auditor
 from cluster.sim.workload.clients import SLOTS_PER_CLIENT
 from cluster.sim.world import World
 from cluster.telemetry.events import AckedWritesVerified

@@ -30,7 +30,7 @@ from cluster.telemetry.tracing.turns import (
 )
 
 if TYPE_CHECKING:
-    from cluster.sim.debugging.lab_reporter import LabReporter
+    from cluster.sim.branches.lab_reporter import LabReporter
     from cluster.sim.machines.host import Host
     from cluster.sim.machines.network import Link
 

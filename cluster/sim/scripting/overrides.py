@@ -40,9 +40,9 @@ from cluster.debugger.debug_commands import (
     ResizeFault,
     parse_command,
 )
-from cluster.sim.debugging.no_effect import NoEffect, explain_no_effect
 from cluster.sim.faults.commands import USER_ISSUER, execute_command
 from cluster.sim.machines.network import Link
+from cluster.sim.scripting.no_effect import NoEffect, explain_no_effect
 from cluster.sim.scripting.script_parsing import unsupported_reason
 from cluster.sim.workload.lab_clients import add_lab_clients
 from cluster.sim.workload.script_clients import SingleOperationClient, to_client_operation

@@ -8,7 +8,7 @@ from cluster.commands import model
 from cluster.commands.settings import bugs_in, with_setting
 from cluster.core.policy import Policy
 from cluster.debugger.debug_commands import LabCommand
-from cluster.sim.debugging.overrides import parse_override
+from cluster.sim.scripting.overrides import parse_override
 from cluster.sim.setup import Setup
 
 # Each of these checks only confirms that its setting is on. Raft is safe without either.

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from cluster.commands import model, parse
 from cluster.scripts.schedule import Execution
-from cluster.sim.reenactment.plan import Reenactment
+from cluster.sim.reenactment_plan import Reenactment
 from cluster.sim.scripting.script_run import ScriptRun
 from cluster.telemetry.event_types.command_outcome import CommandOutcome, CommandResult
 

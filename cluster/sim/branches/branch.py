@@ -18,14 +18,14 @@ from cluster.debugger.debug_commands import ALIASES
 from cluster.debugger.search.patterns import Match, Pattern, find_matches
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
 from cluster.reports.skips import Skips
+from cluster.sim.branches.lab_reporter import LabReporter
+from cluster.sim.branches.safeguards import find_expected_violations
 from cluster.sim.checking.run_checker import RunListener
-from cluster.sim.debugging.lab_reporter import LabReporter
-from cluster.sim.debugging.no_effect import NoEffect
-from cluster.sim.debugging.safeguards import find_expected_violations
-from cluster.sim.debugging.turn_recorder import TurnRecorder
 from cluster.sim.run import Outcome, build_outcome
+from cluster.sim.scripting.no_effect import NoEffect
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 from cluster.telemetry.events import Event
 
