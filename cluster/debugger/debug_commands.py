@@ -17,7 +17,7 @@ from cluster.commands.quantities import is_unit, parse_duration
 from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
-from cluster.debugger.answers.claims import Lack
+from cluster.debugger.claims import Lack
 from cluster.debugger.protocol_set import ProtocolSet
 from cluster.debugger.search.pattern_parser import NUMBER_PATTERN, WordReader, read_pattern, read_targets, split_line
 from cluster.debugger.search.patterns import Pattern, Targets

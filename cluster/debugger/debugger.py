@@ -17,7 +17,6 @@ from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 from cluster.debugger import debug_commands
 from cluster.debugger.answers.claim_builders import build_node_status_claims
-from cluster.debugger.answers.claims import Claim, FaultStarted, InvariantViolated, Lack, ProofItem
 from cluster.debugger.answers.conclusions import conclude
 from cluster.debugger.answers.descriptions import describe_turn, format_seconds
 from cluster.debugger.answers.reasons import Reason, in_time_order, render_reasons
@@ -32,7 +31,7 @@ from cluster.debugger.answers.violations import (
     list_violations,
 )
 from cluster.debugger.answers.why import describe_message_outcome, explain_message, explain_step
-from cluster.debugger.answers.why_pattern import explain_match, explain_newest_match
+from cluster.debugger.claims import Claim, FaultStarted, InvariantViolated, Lack, ProofItem
 from cluster.debugger.debuggable_run import DebuggableRun, ReportedViolation
 from cluster.debugger.exports.chrome import export_chrome
 from cluster.debugger.exports.export import Export
@@ -41,6 +40,7 @@ from cluster.debugger.exports.mermaid import export_mermaid
 from cluster.debugger.exports.shiviz import export_shiviz
 from cluster.debugger.search.pattern_parser import ROLES
 from cluster.debugger.search.patterns import ROLE_OR_LEADER_CHANGE, Match, Pattern, event_types, resolve_targets
+from cluster.debugger.search.why_pattern import explain_match, explain_newest_match
 from cluster.debugger.traces.participants import is_node
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.events import CheckStatusChanged

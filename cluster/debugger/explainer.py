@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 import msgspec
 
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.blockers import Cause
-from cluster.debugger.answers.claims import Claim, InputHandled, Lack, MessageSummary
+from cluster.debugger.blockers import Cause
+from cluster.debugger.claims import Claim, InputHandled, Lack, MessageSummary
 from cluster.debugger.message_kinds import MessageKind
-from cluster.debugger.search.pattern_events import EventType
+from cluster.debugger.pattern_events import EventType
 from cluster.telemetry.event_types.violations import ViolationDetail
 from cluster.telemetry.tracing.turns import SentMessage, TraceReport, Turn, Value
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from cluster.commands.dialect import LAB
 from cluster.core.types import NodeId
-from cluster.debugger.answers.claims import Claim, MessageSummary
+from cluster.debugger.claims import Claim, MessageSummary
 from cluster.debugger.message_kinds import MessageKind, Prominence
 from cluster.telemetry.display.server_names import substitute_names
 from cluster.telemetry.tracing.turns import LostMessage, SentMessage, TraceReport, Turn

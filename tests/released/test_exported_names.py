@@ -11,7 +11,7 @@ from typing import get_args
 import msgspec
 import pytest
 
-from cluster.debugger.answers.claims import Tagged
+from cluster.debugger.claims import Tagged
 from cluster.telemetry.event_types.exported_names import exported_name
 from cluster.telemetry.events import Event
 from cluster.telemetry.tracing import turn_reports
@@ -24,7 +24,7 @@ from tui.cli.drill.report import build_drill_json
 EXPECTED = json.loads(Path(__file__).with_name("exported_names.json").read_text())
 RECORDINGS = (FIRST / "recording-1.flt", SECOND / "recording-1.flt", SECOND / "recording-1-messages.flt")
 CLAIM_MODULES = (
-    "cluster.debugger.answers.claims",
+    "cluster.debugger.claims",
     "cluster.debugger.detector.claims",
     "cluster.debugger.gossip.claims",
     "cluster.debugger.user_systems.claims",

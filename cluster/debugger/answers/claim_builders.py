@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from cluster.core.effects import ClientBatch, FromGossip, FromPeer, NodesDiscovered, OperatorCommand, Retune
 from cluster.core.raft.ready import Persisted, ProcessResumed, Tick
 from cluster.core.types import NodeId
-from cluster.debugger.answers import claims
-from cluster.debugger.answers.claims import (
+from cluster.debugger import claims
+from cluster.debugger.claims import (
     Claim,
     Effects,
     InputHandled,

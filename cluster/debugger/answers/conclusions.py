@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from cluster.commands import display_command
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.effects import FORGET
-from cluster.debugger.answers import claims
-from cluster.debugger.answers.blockers import Cause, capitalize_unless_node
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger import claims
 from cluster.debugger.answers.rendering import describe_effect_list, format_loss_cause, render
+from cluster.debugger.blockers import Cause, capitalize_unless_node
+from cluster.debugger.claims import Claim
 from cluster.debugger.traces.trace import RunTrace
 from cluster.scripts.expectation import CHECK_NAME
 from cluster.telemetry.display.check_names import display_check

@@ -11,7 +11,7 @@ from typing import Final
 
 from cluster.commands import model
 from cluster.core.types import MS, Micros, NodeId
-from cluster.debugger.answers.blockers import Blocker, ClockGain, Hindrance, Wait, add_strengths
+from cluster.debugger.blockers import Blocker, ClockGain, Hindrance, Wait, add_strengths
 from cluster.debugger.traces.fault_periods import FaultPeriod, Stop, list_fault_periods, list_stops
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
 from cluster.telemetry.tracing.turns import LostMessage, Turn

@@ -9,8 +9,8 @@ from typing import Final
 
 import msgspec
 
-from cluster.debugger.answers.claims import Claim, FaultStarted, InputHandled, Omitted, TraceIncomplete
 from cluster.debugger.answers.rendering import render
+from cluster.debugger.claims import Claim, FaultStarted, InputHandled, Omitted, TraceIncomplete
 
 REASONS_MAX: Final = 16  # a chain with more claims than this is shortened
 

@@ -12,8 +12,8 @@ from cluster.commands import display_command
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.types import NodeId
-from cluster.debugger.answers import claims
-from cluster.debugger.answers.claims import Claim, MessageSummary
+from cluster.debugger import claims
+from cluster.debugger.claims import Claim, MessageSummary
 from cluster.telemetry.display.check_names import display_check
 from cluster.telemetry.tracing.turns import GapCause
 from cluster.text.durations import format_duration

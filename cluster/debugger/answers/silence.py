@@ -14,9 +14,9 @@ import msgspec
 from cluster.commands import Roster, parse
 from cluster.commands.verbs import CLOCK_FAULTS, select_verbs
 from cluster.core.types import MS, Micros, NodeId
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.claim_builders import build_external_event_claim, build_gap_claim, group_losses
-from cluster.debugger.answers.claims import Claim, Losses
+from cluster.debugger.claims import Claim, Losses
 from cluster.debugger.traces.trace import Gap, RunTrace, TracedMessage
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.tracing.turns import LostMessage, Turn

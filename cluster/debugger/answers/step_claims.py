@@ -1,15 +1,15 @@
 """Lists what happened at one step of a trace, for the debugger's output."""
 
 from cluster.core.raft.ready import Persisted
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.claim_builders import (
     build_external_event_claim,
     build_gap_claim,
     build_sent_claims,
     build_turn_or_gap_claim,
 )
-from cluster.debugger.answers.claims import Claim
 from cluster.debugger.answers.why import describe_message_outcome
+from cluster.debugger.claims import Claim
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.tracing.turns import ExternalEvent, Turn

@@ -11,10 +11,10 @@ import msgspec
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers import claims
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger import claims
 from cluster.debugger.answers.rendering import format_violation
 from cluster.debugger.answers.why import explain_step
+from cluster.debugger.claims import Claim
 from cluster.debugger.explainer import ViolationQuery
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.event_types.violations import ViolationDetail

@@ -7,7 +7,7 @@ because each cause is older than its effect.
 from collections.abc import Iterator
 from functools import partial
 
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.claim_builders import (
     build_external_event_claim,
     build_gap_claim,
@@ -16,10 +16,10 @@ from cluster.debugger.answers.claim_builders import (
     responsible_fault_id,
     summarize_message,
 )
-from cluster.debugger.answers.claims import Claim
 from cluster.debugger.answers.descriptions import describe_effects
 from cluster.debugger.answers.reasons import shorten_chain
 from cluster.debugger.answers.silence import relevant_fault_claims
+from cluster.debugger.claims import Claim
 from cluster.debugger.traces.trace import Gap, RunTrace
 from cluster.telemetry.tracing.input_kinds import DISK, TRACE_STARTED
 from cluster.telemetry.tracing.turns import SentMessage, Turn

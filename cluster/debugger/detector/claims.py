@@ -8,7 +8,7 @@ All durations are measured on the observer's clock.
 import msgspec
 
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger.claims import Claim
 
 
 class _PairClaim(Claim, frozen=True):

@@ -5,16 +5,16 @@ from collections.abc import Sequence
 from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.raft.ready import ProcessResumed
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.blockers import (
+from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.answers.silence import faults_on
+from cluster.debugger.blockers import (
     Cause,
     describe_blockers,
     describe_hasteners,
     describe_silence,
     find_blockers,
 )
-from cluster.debugger.answers.claims import Claim, InvariantViolated
-from cluster.debugger.answers.hindrances import Conditions
-from cluster.debugger.answers.silence import faults_on
+from cluster.debugger.claims import Claim, InvariantViolated
 from cluster.debugger.detector.claims import PhiReading, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.debugger.detector.state import detector_at, silence_limit_us
 from cluster.debugger.detector.suspicions import find_restart, registers_heartbeat

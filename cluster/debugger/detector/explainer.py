@@ -13,8 +13,8 @@ from cluster.commands.words import invalid_word
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, is_node_id, sorted_by_number
-from cluster.debugger.answers.blockers import Cause
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger.blockers import Cause
+from cluster.debugger.claims import Claim
 from cluster.debugger.detector.claims import Suspects
 from cluster.debugger.detector.conclusions import conclude_suspicion
 from cluster.debugger.detector.rendering import format_phi_table
@@ -30,7 +30,7 @@ from cluster.debugger.detector.suspicions import (
 )
 from cluster.debugger.explainer import Causes, Explainer, StateListing, ViolationQuery
 from cluster.debugger.gossip.updates import build_no_state_listing, check_gossip_is_traced
-from cluster.debugger.search.pattern_events import EventType
+from cluster.debugger.pattern_events import EventType
 from cluster.debugger.search.pattern_parser import WordReader, read_targets
 from cluster.debugger.search.patterns import Pattern, find_matches, find_matching_turn, resolve_targets
 from cluster.debugger.traces.trace import RunTrace

@@ -13,8 +13,8 @@ from cluster.core.effects import FORGET, OperatorCommand
 from cluster.core.raft.ready import ProcessResumed
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import build_turn_or_gap_claim
-from cluster.debugger.answers.claims import Claim, FaultStarted
 from cluster.debugger.answers.silence import PROCESS_FAULTS, faults_on, gap_claims, relevant_fault_claims
+from cluster.debugger.claims import Claim, FaultStarted
 from cluster.debugger.detector.claims import StaleHeartbeatCounted, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.debugger.detector.state import describe_snapshot, detector_at
 from cluster.debugger.gossip.claims import HeartbeatProduced

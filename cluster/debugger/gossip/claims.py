@@ -8,7 +8,7 @@ from enum import StrEnum
 import msgspec
 
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.claims import Claim, Losses
+from cluster.debugger.claims import Claim, Losses
 
 
 class SettingsApplied(Claim, frozen=True):

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from itertools import takewhile
 
-from cluster.debugger.answers.blockers import Cause, describe_blockers, find_blockers
-from cluster.debugger.answers.claims import Claim, FaultStarted
 from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.blockers import Cause, describe_blockers, find_blockers
+from cluster.debugger.claims import Claim, FaultStarted
 from cluster.debugger.gossip.claims import RumourArrival, RumourCoverage, RumourRelayed, RumourStarted
 from cluster.debugger.gossip.rumours import matching_rumours
 from cluster.debugger.traces.trace import RunTrace

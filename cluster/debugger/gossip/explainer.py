@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.debugger.answers.blockers import Cause
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger.blockers import Cause
+from cluster.debugger.claims import Claim
 from cluster.debugger.explainer import Causes, Explainer, StateListing, ViolationQuery
 from cluster.debugger.gossip.conclusions import conclude_rumour
 from cluster.debugger.gossip.rendering import format_endpoint
@@ -15,7 +15,7 @@ from cluster.debugger.gossip.state import build_endpoint_claim, endpoints_at
 from cluster.debugger.gossip.updates import build_no_state_listing, check_gossip_is_traced
 from cluster.debugger.gossip.violations import explain_gossip_violation
 from cluster.debugger.message_kinds import MessageKind, Prominence
-from cluster.debugger.search.pattern_events import EventType
+from cluster.debugger.pattern_events import EventType
 from cluster.debugger.search.pattern_parser import WordReader, read_targets
 from cluster.debugger.search.patterns import Pattern, resolve_targets
 from cluster.debugger.traces.trace import RunTrace

@@ -6,8 +6,8 @@ The subject is the node that produced the heartbeat. Heartbeats are ordered by (
 from collections.abc import Iterator
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.debugger.answers.claims import Claim
 from cluster.debugger.answers.silence import gap_claims
+from cluster.debugger.claims import Claim
 from cluster.debugger.gossip.claims import HeartbeatComparison, HeartbeatProduced, HeartbeatReceived
 from cluster.debugger.gossip.obstacles import find_obstacles
 from cluster.debugger.gossip.state import endpoints_at

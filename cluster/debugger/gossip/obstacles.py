@@ -12,7 +12,6 @@ from typing import Final
 from cluster.commands.verbs import CLOCK_FAULTS
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.debugger.answers.claim_builders import summarize_message
-from cluster.debugger.answers.claims import Claim, MessagePending
 from cluster.debugger.answers.reasons import remove_repeats
 from cluster.debugger.answers.silence import (
     PROCESS_FAULTS,
@@ -21,6 +20,7 @@ from cluster.debugger.answers.silence import (
     find_delaying_faults,
     relevant_fault_claims,
 )
+from cluster.debugger.claims import Claim, MessagePending
 from cluster.debugger.gossip.claims import GossipLost
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
 from cluster.telemetry.tracing.input_kinds import GOSSIP

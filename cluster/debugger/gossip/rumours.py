@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from cluster.core.gossip.ready import RumourReceived
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import build_turn_claim
-from cluster.debugger.answers.claims import Claim, FaultStarted
 from cluster.debugger.answers.silence import gap_claims
+from cluster.debugger.claims import Claim, FaultStarted
 from cluster.debugger.gossip.claims import RumourArrival, RumourCoverage, RumourLearned, RumourRelayed, RumourStarted
 from cluster.debugger.gossip.obstacles import find_obstacles
 from cluster.debugger.gossip.updates import settings_change_claims

@@ -8,9 +8,9 @@ from collections.abc import Iterable
 
 from cluster.core.effects import Retune
 from cluster.core.types import NodeId
-from cluster.debugger.answers.claims import Claim
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.answers.silence import gap_claims
+from cluster.debugger.claims import Claim
 from cluster.debugger.debugger import NotReached
 from cluster.debugger.explainer import StateListing
 from cluster.debugger.gossip.claims import SettingsApplied

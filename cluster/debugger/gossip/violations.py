@@ -11,8 +11,8 @@ from itertools import pairwise
 
 from cluster.core.gossip.snapshot import EndpointSnapshot
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.debugger.answers.claims import Claim
 from cluster.debugger.answers.silence import PROCESS_FAULTS, gap_claims, relevant_fault_claims
+from cluster.debugger.claims import Claim
 from cluster.debugger.explainer import ViolationQuery
 from cluster.debugger.gossip.claims import DeletionSkipped, EndpointView, GenerationStarted, KeyChanged, KeyState
 from cluster.debugger.gossip.heartbeats import explain_missing_heartbeat, new_heartbeat_in

@@ -6,14 +6,14 @@ from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntriesResponse
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, Micros, NodeId
-from cluster.debugger.answers.blockers import (
+from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.blockers import (
     Blocker,
     Cause,
     Hindrance,
     describe_blockers,
     find_blockers,
 )
-from cluster.debugger.answers.hindrances import Conditions
 from cluster.debugger.raft.leader_loss import explain_step_down
 from cluster.debugger.raft.leader_terms import (
     find_next_role_change,

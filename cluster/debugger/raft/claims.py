@@ -9,7 +9,7 @@ import msgspec
 
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import NodeId
-from cluster.debugger.answers.claims import Claim, Effects, MessageSummary, TimerInput
+from cluster.debugger.claims import Claim, Effects, MessageSummary, TimerInput
 
 
 class RaftMessageSummary(MessageSummary, frozen=True):

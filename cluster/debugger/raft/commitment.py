@@ -11,8 +11,8 @@ from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, Ins
 from cluster.core.raft.ready import SnapshotInstalled
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import build_gap_claim, build_turn_or_gap_claim
-from cluster.debugger.answers.claims import Claim, InputHandled
 from cluster.debugger.answers.silence import gap_claims
+from cluster.debugger.claims import Claim, InputHandled
 from cluster.debugger.raft.configurations import configuration_of_commit, current_configuration
 from cluster.debugger.raft.entries import HeldEntry, list_entries_at_index, log_after
 from cluster.debugger.raft.entry_claims import (

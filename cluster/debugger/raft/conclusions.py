@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 from cluster.core.raft.descriptions import describe_vote
 from cluster.core.types import NodeId
-from cluster.debugger.answers.blockers import Cause
-from cluster.debugger.answers.claims import Claim, InputHandled, InvariantViolated, Lack, MessageInput, Outage
 from cluster.debugger.answers.why import find_causing_turn
+from cluster.debugger.blockers import Cause
+from cluster.debugger.claims import Claim, InputHandled, InvariantViolated, Lack, MessageInput, Outage
 from cluster.debugger.raft import entry_claims
 from cluster.debugger.raft.acknowledgements import explain_missing_acks
 from cluster.debugger.raft.claims import RaftEffects, RaftTimerInput, VoteCast

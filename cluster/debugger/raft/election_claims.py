@@ -9,7 +9,7 @@ import msgspec
 
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.claims import Claim, InputHandled, Losses, MessageSummary
+from cluster.debugger.claims import Claim, InputHandled, Losses, MessageSummary
 
 
 class PeerSilent(Claim, frozen=True):

@@ -15,8 +15,8 @@ from cluster.core.raft.messages import (
 from cluster.core.raft.ready import VoteResponseReceived
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import build_gap_claim, build_turn_claim
-from cluster.debugger.answers.claims import Claim, MessageInput
 from cluster.debugger.answers.why import follow_causes
+from cluster.debugger.claims import Claim, MessageInput
 from cluster.debugger.explainer import Causes
 from cluster.debugger.raft.election_claims import RepeatedElectionTimeouts, TimerReset, VoteReceived
 from cluster.debugger.raft.silence import (

@@ -11,7 +11,7 @@ from enum import StrEnum
 import msgspec
 
 from cluster.core.types import NodeId
-from cluster.debugger.answers.claims import Claim, Losses
+from cluster.debugger.claims import Claim, Losses
 from cluster.telemetry.tracing.turns import GapCause
 
 

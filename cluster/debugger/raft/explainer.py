@@ -9,9 +9,9 @@ from typing import ClassVar, cast
 from cluster.core.errors import UsageError
 from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage, RequestVoteResponse
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.blockers import Cause
-from cluster.debugger.answers.claims import Claim, InputHandled, Lack, MessageSummary, Outage
 from cluster.debugger.answers.silence import gap_claims
+from cluster.debugger.blockers import Cause
+from cluster.debugger.claims import Claim, InputHandled, Lack, MessageSummary, Outage
 from cluster.debugger.explainer import Causes, Explainer, StateListing, SuggestedStep, ViolationQuery
 from cluster.debugger.raft import rendering  # noqa: F401 - registers the text of the claims
 from cluster.debugger.raft.claims import NonVoter

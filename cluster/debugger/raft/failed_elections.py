@@ -13,8 +13,8 @@ from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import RequestVote, RequestVoteResponse
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.debugger.answers.blockers import Blocker, Cause, Hindrance, Wait, describe_blockers, find_blockers
 from cluster.debugger.answers.hindrances import Conditions, measure_delay_us, weigh_places
+from cluster.debugger.blockers import Blocker, Cause, Hindrance, Wait, describe_blockers, find_blockers
 from cluster.debugger.raft.leader_loss import ELECTION_TIMEOUT_US, measure_timeout_us
 from cluster.debugger.raft.leader_terms import list_candidacies
 from cluster.debugger.raft.rivals import find_split_vote

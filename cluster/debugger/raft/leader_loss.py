@@ -15,7 +15,9 @@ from cluster.core.raft.quorum import majority
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import MS, Micros, NodeId
-from cluster.debugger.answers.blockers import (
+from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.answers.why import find_causing_turn
+from cluster.debugger.blockers import (
     CLOCK_GAINS,
     Blocker,
     Cause,
@@ -27,8 +29,6 @@ from cluster.debugger.answers.blockers import (
     describe_silence,
     find_blockers,
 )
-from cluster.debugger.answers.hindrances import Conditions
-from cluster.debugger.answers.why import find_causing_turn
 from cluster.debugger.raft.leader_terms import LeaderTerm, TermEnd, find_newest_term, list_candidacies, list_voters
 from cluster.debugger.raft.summaries import build_raft_effects, is_election_timeout
 from cluster.debugger.traces.fault_periods import FOREVER_US

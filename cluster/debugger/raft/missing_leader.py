@@ -9,7 +9,8 @@ from collections.abc import Sequence
 
 from cluster.core.raft.quorum import majority
 from cluster.core.types import MS, Micros
-from cluster.debugger.answers.blockers import (
+from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.blockers import (
     Blocker,
     Cause,
     Hindrance,
@@ -18,8 +19,7 @@ from cluster.debugger.answers.blockers import (
     describe_blockers,
     find_blockers,
 )
-from cluster.debugger.answers.claims import Lack, Outage
-from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.claims import Lack, Outage
 from cluster.debugger.raft.failed_elections import Elections, describe_no_majority, find_lost_majority
 from cluster.debugger.raft.leader_loss import ELECTION_TIMEOUT_US, explain_lost_leader
 from cluster.debugger.raft.leader_terms import (

@@ -12,10 +12,10 @@ from typing import Final
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import build_external_event_claim, build_turn_or_gap_claim
-from cluster.debugger.answers.claims import Claim, ClientRequested
 from cluster.debugger.answers.reasons import shorten_chain
 from cluster.debugger.answers.silence import relevant_fault_claims
 from cluster.debugger.answers.why import follow_causes
+from cluster.debugger.claims import Claim, ClientRequested
 from cluster.debugger.explainer import ViolationQuery
 from cluster.debugger.raft.silence import explain_silent_peers
 from cluster.debugger.raft.summaries import build_node_status, client_requests, summarize_operation, unwrap_operation

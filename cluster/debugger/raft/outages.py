@@ -6,11 +6,11 @@ If a question comes when there is no outage, it is about the last one. Clients t
 from itertools import pairwise
 
 from cluster.core.types import Micros
-from cluster.debugger.answers.blockers import find_blockers
 from cluster.debugger.answers.claim_builders import build_turn_or_gap_claim
-from cluster.debugger.answers.claims import Claim, Lack, Outage
 from cluster.debugger.answers.hindrances import Conditions
 from cluster.debugger.answers.silence import gap_claims
+from cluster.debugger.blockers import find_blockers
+from cluster.debugger.claims import Claim, Lack, Outage
 from cluster.debugger.raft.leader_loss import ELECTION_TIMEOUT_US
 from cluster.debugger.raft.leader_terms import (
     find_newest_term,

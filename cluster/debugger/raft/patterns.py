@@ -9,8 +9,8 @@ from typing import Final
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.raft.ready import VoteDecided
 from cluster.debugger.message_kinds import MessageKind, Prominence
+from cluster.debugger.pattern_events import ArgumentType, EventType
 from cluster.debugger.raft.summaries import client_requests, unwrap_operation
-from cluster.debugger.search.pattern_events import ArgumentType, EventType
 from cluster.debugger.search.patterns import Pattern
 from cluster.telemetry.tracing.input_kinds import (
     APPEND,

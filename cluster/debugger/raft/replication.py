@@ -12,8 +12,8 @@ from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.debugger.answers.claim_builders import build_gap_claim, build_turn_or_gap_claim, summarize_message
-from cluster.debugger.answers.claims import Claim, MessagePending
 from cluster.debugger.answers.silence import classify_undelivered, gap_claims, relevant_fault_claims
+from cluster.debugger.claims import Claim, MessagePending
 from cluster.debugger.raft.entries import HeldEntry, creation_step, first_synced_step, list_entries_at_index, log_after
 from cluster.debugger.raft.entry_claims import (
     EntryAppended,

@@ -9,8 +9,8 @@ from cluster.core.raft.messages import RequestVote
 from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.types import MS, NodeId, sorted_by_number
-from cluster.debugger.answers.blockers import describe_blockers, find_blockers
 from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.blockers import describe_blockers, find_blockers
 from cluster.debugger.raft.summaries import is_election_timeout
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of

@@ -7,9 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
-from cluster.debugger.answers.blockers import find_blockers
 from cluster.debugger.answers.claim_builders import build_gap_claim, build_turn_or_gap_claim
-from cluster.debugger.answers.claims import Claim, TrafficLost, TrafficPending
 from cluster.debugger.answers.hindrances import Conditions
 from cluster.debugger.answers.reasons import remove_repeats
 from cluster.debugger.answers.silence import (
@@ -18,6 +16,8 @@ from cluster.debugger.answers.silence import (
     gap_claims,
     relevant_fault_claims,
 )
+from cluster.debugger.blockers import find_blockers
+from cluster.debugger.claims import Claim, TrafficLost, TrafficPending
 from cluster.debugger.raft.election_claims import PeerSilent
 from cluster.debugger.raft.summaries import build_raft_effects
 from cluster.debugger.traces.trace import Gap, RunTrace, TracedMessage

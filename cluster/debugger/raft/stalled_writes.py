@@ -6,13 +6,13 @@ from typing import Final
 from cluster.core.effects import OperatorCommand
 from cluster.core.kv.ops import Get
 from cluster.core.types import MS, Micros, NodeId
-from cluster.debugger.answers.blockers import (
+from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.blockers import (
     Cause,
     describe_blockers,
     find_blockers,
 )
-from cluster.debugger.answers.claims import Outage
-from cluster.debugger.answers.hindrances import Conditions
+from cluster.debugger.claims import Outage
 from cluster.debugger.raft.acknowledgements import explain_missing_acks
 from cluster.debugger.raft.leader_terms import (
     LeaderTerm,

@@ -15,7 +15,7 @@ from cluster.core.raft.messages import (
 from cluster.core.raft.ready import RoleChanged, VoteDecided
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import build_gap_claim
-from cluster.debugger.answers.claims import (
+from cluster.debugger.claims import (
     ClientInput,
     InputHandled,
     MessageInput,

@@ -9,7 +9,7 @@ from cluster.core.raft.ready import VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import build_gap_claim, build_turn_or_gap_claim
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger.claims import Claim
 from cluster.debugger.raft.election_claims import VoteRejected
 from cluster.debugger.traces.trace import Gap, RunTrace
 from cluster.telemetry.tracing.turns import Turn

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from cluster.commands.state_conditions import FIELD_BY_KEYWORD, has_comparison, includes_field, parse_state_condition
 from cluster.commands.words import Word, incomplete_command, invalid_word, split
 from cluster.core.errors import UsageError
+from cluster.debugger.pattern_events import ArgumentType, EventType
 from cluster.debugger.protocol_set import ProtocolSet
-from cluster.debugger.search.pattern_events import ArgumentType, EventType
 from cluster.debugger.search.patterns import (
     MESSAGE,
     OPERATORS,

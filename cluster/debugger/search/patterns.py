@@ -17,11 +17,11 @@ from cluster.commands.state_conditions import StateCondition
 from cluster.commands.targets import is_client_name
 from cluster.core.types import NodeId
 from cluster.debugger.answers.claim_builders import responsible_fault_id, summarize_message
-from cluster.debugger.answers.claims import MessageLost
 from cluster.debugger.answers.descriptions import describe_external_event, describe_turn
 from cluster.debugger.answers.rendering import render
+from cluster.debugger.claims import MessageLost
+from cluster.debugger.pattern_events import ArgumentType, EventType
 from cluster.debugger.protocol_set import ProtocolSet
-from cluster.debugger.search.pattern_events import ArgumentType, EventType
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.traces.turn_queries import reports_of
 from cluster.telemetry.events import FaultBegan, ProcessChanged

@@ -17,7 +17,7 @@ import msgspec
 
 from cluster.commands.state_conditions import FieldValue
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.claims import Claim, Effects, Input, Losses, MessageSummary, ProofItem
+from cluster.debugger.claims import Claim, Effects, Input, Losses, MessageSummary, ProofItem
 from cluster.failure_story.diagnosis import Cause, Diagnosis
 from cluster.telemetry.event_types.messages import Alteration
 

@@ -11,11 +11,11 @@ from typing import Final
 
 from cluster.commands.targets import is_client_name
 from cluster.core.types import MS, Micros
-from cluster.debugger.answers.blockers import Blocker, Cause, describe_blockers, find_blockers
 from cluster.debugger.answers.claim_builders import build_turn_claim, build_turn_or_gap_claim
-from cluster.debugger.answers.claims import Claim, InputHandled
 from cluster.debugger.answers.hindrances import Conditions
 from cluster.debugger.answers.silence import relevant_fault_claims
+from cluster.debugger.blockers import Blocker, Cause, describe_blockers, find_blockers
+from cluster.debugger.claims import Claim, InputHandled
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.user_systems.claims import LeaderSilent
 from cluster.telemetry.tracing.input_kinds import TIMER, TRACE_STARTED

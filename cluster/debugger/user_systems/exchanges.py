@@ -11,7 +11,7 @@ import msgspec
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import MS, Micros, NodeId
 from cluster.debugger.answers.claim_builders import group_losses, summarize_message
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger.claims import Claim
 from cluster.debugger.traces.participants import sort_participants
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
 from cluster.debugger.user_systems.claims import MessageCited, MessageRole, NodeLosses, NodeReceived, StderrWritten

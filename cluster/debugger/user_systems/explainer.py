@@ -15,13 +15,13 @@ from msgspec.structs import replace
 from cluster.commands.dialect import USER_NODE_LAB
 from cluster.commands.state_conditions import UNKNOWN
 from cluster.core.types import NodeId
-from cluster.debugger.answers.blockers import Cause
-from cluster.debugger.answers.claims import Claim, InputHandled, MessageSummary, TimerInput
 from cluster.debugger.answers.descriptions import format_seconds
 from cluster.debugger.answers.rendering import render
+from cluster.debugger.blockers import Cause
+from cluster.debugger.claims import Claim, InputHandled, MessageSummary, TimerInput
 from cluster.debugger.explainer import Causes, Explainer, StateListing, ViolationQuery
+from cluster.debugger.pattern_events import EventType
 from cluster.debugger.protocol_set import ProtocolSet
-from cluster.debugger.search.pattern_events import EventType
 from cluster.debugger.search.patterns import Pattern
 from cluster.debugger.traces.participants import is_node
 from cluster.debugger.traces.trace import RunTrace

@@ -8,7 +8,7 @@ from typing import Final
 
 from cluster.core.types import MS, Micros, NodeId
 from cluster.debugger.answers.claim_builders import build_turn_claim
-from cluster.debugger.answers.claims import Claim, ProofItem
+from cluster.debugger.claims import Claim, ProofItem
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.user_systems.exchanges import Period
 from cluster.failure_story.missed_writes import list_missed_writes

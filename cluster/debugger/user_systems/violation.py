@@ -15,8 +15,8 @@ from cluster.debugger.answers.claim_builders import (
     build_turn_or_gap_claim,
     group_losses,
 )
-from cluster.debugger.answers.claims import Claim, Omitted, ProofItem, TrafficLost
 from cluster.debugger.answers.violations import list_violations
+from cluster.debugger.claims import Claim, Omitted, ProofItem, TrafficLost
 from cluster.debugger.explainer import ViolationQuery
 from cluster.debugger.traces.trace import RunTrace
 from cluster.debugger.user_systems.claims import (

@@ -12,7 +12,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import NodeId
-from cluster.debugger.answers.claims import Claim, ProofItem
+from cluster.debugger.claims import Claim, ProofItem
 from cluster.debugger.traces.trace import RunTrace, TracedMessage
 from cluster.debugger.user_systems.carriers import find_carriers, list_writes, may_hide_value
 from cluster.debugger.user_systems.claims import (

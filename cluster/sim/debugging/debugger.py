@@ -13,10 +13,10 @@ from cluster.commands.settings import SAFEGUARDS
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.debugger import debug_commands
-from cluster.debugger.answers.claims import FaultStarted
 from cluster.debugger.answers.descriptions import format_seconds
 from cluster.debugger.answers.reasons import Reason, render_reasons, shorten_chain
 from cluster.debugger.answers.step_claims import claims_at_step, writes_submitted_at
+from cluster.debugger.claims import FaultStarted
 from cluster.debugger.debugger import NO_PROTOCOL_EVENT_TEXT, CommandResult, NotReached, WriteFile
 from cluster.debugger.gossip.claims import KeyChanged
 from cluster.debugger.raft.descriptions import describe_match_changes

@@ -6,7 +6,7 @@ from collections import defaultdict
 import pytest
 from msgspec.structs import replace
 
-from cluster.debugger.answers import blockers
+from cluster.debugger import blockers
 from cluster.debugger.answers.hindrances import Conditions
 from tests.audits.runs import generate_run
 from tests.audits.why.audit import ask, audit, format_report, judge_run

@@ -8,7 +8,7 @@ import statistics
 
 from cluster.core.effects import ClientBatch, FromClient, FromPeer, OperatorCommand, Retune
 from cluster.core.raft.ready import Persisted
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.detector import claims as detector_claims
 from cluster.debugger.gossip import claims as gossip_claims
 from tests.cluster.debugger.verifiers import (

@@ -12,8 +12,7 @@ from msgspec.structs import replace
 from cluster.core.effects import OperatorCommand, Retune
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import ProcessResumed, Tick
-from cluster.debugger import debug_commands
-from cluster.debugger.answers import claims
+from cluster.debugger import claims, debug_commands
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.answers.step_claims import claims_at_step, writes_submitted_at
 from cluster.debugger.answers.violations import explain_violation, list_violations

@@ -9,14 +9,14 @@ import pytest
 from cluster.core.effects import FromPeer
 from cluster.core.errors import UsageError
 from cluster.core.raft.ready import Tick
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.diagrams.diagram import build_rows
 from cluster.debugger.explainer import Causes, Explainer, StateListing
 from cluster.debugger.message_kinds import MessageKind
+from cluster.debugger.pattern_events import EventType
 from cluster.debugger.protocol_set import ProtocolSet
-from cluster.debugger.search.pattern_events import EventType
 from cluster.debugger.search.patterns import find_matches
 from cluster.debugger.traces.trace import RunTrace
 from cluster.telemetry.events import FaultBegan

@@ -17,7 +17,7 @@ from cluster.core.raft.messages import (
 from cluster.core.raft.ready import Persisted, ProcessResumed, Tick
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.raft import claims as raft_claims
 from cluster.debugger.raft import election_claims, entry_claims
 from cluster.debugger.raft.entry_claims import EntrySource, Obstacle, Rejection, Removal

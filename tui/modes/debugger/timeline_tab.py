@@ -14,8 +14,8 @@ from typing import Any, Protocol
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND, Micros
-from cluster.debugger.answers.claims import TraceIncomplete
 from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.claims import TraceIncomplete
 from cluster.debugger.detector.state import detector_at
 from cluster.lab.session.playback import Playback
 from cluster.lab.session.recorded_trace import load_recorded_run

@@ -7,9 +7,9 @@ from typing import Any, ClassVar
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.debugger import debug_commands
-from cluster.debugger.answers.claims import Claim
 from cluster.debugger.answers.descriptions import format_seconds
 from cluster.debugger.answers.reasons import render_reasons
+from cluster.debugger.claims import Claim
 from cluster.debugger.debugger import CommandResult, ReadOnlyDebugger
 from cluster.debugger.search.patterns import Match, Pattern
 from cluster.debugger.user_systems.claims import EntryCited

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 
 from cluster.core.types import Micros
-from cluster.debugger.answers.claims import Claim
+from cluster.debugger.claims import Claim
 from cluster.debugger.search.patterns import MESSAGE, Match, Pattern
 from cluster.debugger.user_systems.claims import EntryCited
 from cluster.debugger.user_systems.requests.rows import RequestRow, join_rows, select_all, select_followed

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.detect.phi import DETECTORS
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.reasons import render_reasons
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.detector import suspicions

@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.raft.messages import AppendEntries
-from cluster.debugger.answers.claims import FaultStarted
 from cluster.debugger.answers.conclusions import conclude
 from cluster.debugger.answers.why import explain_turn
+from cluster.debugger.claims import FaultStarted
 from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.traces.trace import RunTrace
 from cluster.sim.branches.branch import Branch

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.kv.ops import InSession, Put
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.violations import explain_violation, list_violations
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.debugger import CommandResult, ReadOnlyDebugger

@@ -6,12 +6,11 @@ import pytest
 from cluster.core.raft.ready import MembershipChanged, VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.reasons import REASONS_MAX, render_reasons, shorten_chain
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.answers.step_claims import writes_submitted_at
 from cluster.debugger.answers.why import direct_cause, explain_message, explain_step
-from cluster.debugger.answers.why_pattern import explain_newest_match
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.debug_commands import parse_command
 from cluster.debugger.raft import claims as raft_claims
@@ -22,6 +21,7 @@ from cluster.debugger.raft.log_replay import LogReplay
 from cluster.debugger.raft.nodes import describe_nodes
 from cluster.debugger.raft.summaries import build_raft_effects
 from cluster.debugger.raft.vote_rejections import FIELD_BY_RULE, explain_newest_rejection
+from cluster.debugger.search.why_pattern import explain_newest_match
 from cluster.debugger.traces.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import FaultEnded

@@ -9,12 +9,12 @@ from cluster.core.errors import ProtocolError
 from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Tick
 from cluster.core.types import Micros, NodeId
-from cluster.debugger.answers.claims import TraceIncomplete
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.answers.why import explain_turn
 from cluster.debugger.built_in.merging import TraceMerger
 from cluster.debugger.built_in.protocols import PROTOCOLS
 from cluster.debugger.built_in.recorded_run import RecordedRun
+from cluster.debugger.claims import TraceIncomplete
 from cluster.debugger.diagrams.diagram import build_rows
 from cluster.debugger.raft.summaries import is_election_timeout
 from cluster.debugger.traces.trace import RunTrace

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.raft.ready import Tick
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.debugger import NotReached, ReadOnlyDebugger

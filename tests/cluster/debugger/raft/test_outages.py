@@ -5,7 +5,7 @@ import re
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.debugger.answers.claims import FaultStarted, Outage
+from cluster.debugger.claims import FaultStarted, Outage
 from cluster.debugger.debugger import NotReached, ReadOnlyDebugger
 from cluster.sim.branches.branch import Branch
 from cluster.sim.debugging.debugger import Debugger

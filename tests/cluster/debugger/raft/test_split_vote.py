@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster.debugger.answers.claims import FaultStarted
 from cluster.debugger.answers.why import explain_turn
+from cluster.debugger.claims import FaultStarted
 from cluster.sim.setup import Setup
 from tests.cluster.debugger.runs import election_wins, traced_run
 

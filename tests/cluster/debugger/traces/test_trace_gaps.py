@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.raft.ready import MembershipChanged
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.built_in.recorded_run import RecordedRun
 from cluster.debugger.debugger import NotReached, ReadOnlyDebugger
 from cluster.debugger.raft import entry_claims

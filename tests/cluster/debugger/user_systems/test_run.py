@@ -5,7 +5,7 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.rendering import render
 from cluster.debugger.debugger import ReadOnlyDebugger
 from cluster.debugger.diagrams.diagram import build_rows

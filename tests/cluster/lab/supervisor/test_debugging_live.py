@@ -12,7 +12,7 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
-from cluster.debugger.answers.claims import FaultStarted
+from cluster.debugger.claims import FaultStarted
 from cluster.debugger.detector.claims import PhiReading, SuspicionStarted
 from cluster.debugger.diagrams.diagram_rows import HELD
 from cluster.debugger.gossip.claims import HeartbeatComparison, HeartbeatProduced

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.debugger.answers.claims import InvariantViolated
+from cluster.debugger.claims import InvariantViolated
 from cluster.debugger.debugger import NotReached
 from cluster.sim.debugging.branching import BRANCHES_MAX
 from cluster.sim.debugging.debugger import Debugger

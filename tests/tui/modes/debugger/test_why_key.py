@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.types import MS, SECOND
-from cluster.debugger.answers.claims import FaultStarted, InvariantViolated, Outage, TraceIncomplete
+from cluster.debugger.claims import FaultStarted, InvariantViolated, Outage, TraceIncomplete
 from cluster.debugger.detector.claims import PhiReading, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.debugger.gossip.claims import RumourCoverage
 from cluster.debugger.traces.turn_queries import reports_of

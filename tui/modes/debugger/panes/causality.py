@@ -11,10 +11,10 @@ from itertools import islice
 from msgspec.structs import replace
 
 from cluster.core.raft.ready import Persisted
-from cluster.debugger.answers.claims import InvariantViolated, Omitted
 from cluster.debugger.answers.conclusions import conclude
 from cluster.debugger.answers.reasons import Reason, in_time_order, render_reasons
 from cluster.debugger.answers.why import direct_cause, explain_message, explain_turn, find_causing_turn
+from cluster.debugger.claims import InvariantViolated, Omitted
 from cluster.debugger.debug_commands import command_name
 from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, LOCAL_EVENT, LOSS, DiagramRow
 from cluster.debugger.traces.trace import RunTrace

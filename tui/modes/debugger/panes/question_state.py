@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 
-from cluster.debugger.answers.claims import Claim, InputHandled
 from cluster.debugger.answers.reasons import Reason
+from cluster.debugger.claims import Claim, InputHandled
 from cluster.debugger.detector.claims import PhiReading, SuspicionEnded
 from cluster.debugger.detector.rendering import format_phi
 from cluster.debugger.gossip.claims import RumourCoverage, RumourRelayed

@@ -9,8 +9,8 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from cluster.debugger.answers.claims import InputHandled
 from cluster.debugger.answers.violations import list_violations
+from cluster.debugger.claims import InputHandled
 from cluster.debugger.debug_commands import command_name
 from cluster.debugger.debugger import WriteFile
 from cluster.debugger.diagrams.diagram_rows import EXTERNAL_EVENT, FOLD, HELD

@@ -8,16 +8,16 @@ from collections.abc import Iterator, Sequence
 
 from cluster.core.effects import FORGET, OperatorCommand
 from cluster.core.types import NodeId
-from cluster.debugger.answers import claims
+from cluster.debugger import claims
 from cluster.debugger.answers.claim_builders import (
     build_external_event_claim,
     build_node_status_claims,
     build_turn_or_gap_claim,
 )
-from cluster.debugger.answers.claims import Claim
 from cluster.debugger.answers.reasons import remove_repeats
 from cluster.debugger.answers.silence import faults_on, gap_claims, relevant_fault_claims
 from cluster.debugger.answers.why import explain_message, explain_step, explain_turn
+from cluster.debugger.claims import Claim
 from cluster.debugger.search.patterns import (
     ROLE_OR_LEADER_CHANGE,
     Match,
